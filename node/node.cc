@@ -5,6 +5,7 @@
 
 #include "base/deadline.h"
 #include "base/log.h"
+#include "base/loop_scheduler.h"
 #include "net/basic_service.h"
 #include "node/join_setting.h"
 #include "node/managers/mirror/mirror_service.h"
@@ -443,6 +444,20 @@ Task<Result<net::EncodedChunk>> Node::encode_chunk(std::string key, net::EncodeC
                       co_await parts_->space_guard->reserve_stripe(tenant, request.chunk, stored.size()));
   parts_->files->chunk_service().throttle().clients().received.add(stored.size());
   co_return co_await parts_->files->holders().own.encode(std::move(request), std::move(stored), timeout);
+}
+Task<Result<net::PutChunkResponse>> Node::put_chunk(std::string key, net::PutChunkRequest request, Buffer stored,
+                                                    Duration timeout) {
+  const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
+  if (!client) co_return Code::unreachable;
+  if (!client->tenant().empty()) {
+    const KeyIdentity identity = static_cast<const Rights&>(*client->rights).identity();
+    // The limit for its bandwidth applies to connections.
+    if (identity.bytes_per_s != 0) co_return Code::unreachable;
+    parts_->space_guard->introduce(identity);
+  }
+  const LoopCharge charge(parts_->env.loop(), net::loop_client_of(client->rights.get(), client->credential));
+  const net::RequestContext context(nullptr, &*client, parts_->env.now() + timeout, 0, std::move(stored));
+  co_return co_await with_timeout(parts_->env, timeout, parts_->files->chunk_service().receive(context, request));
 }
 Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::ReadChunkRequest request,
                                                           Duration timeout) {

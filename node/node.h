@@ -15,6 +15,8 @@ namespace vnetfs::net {
 struct EncodeChunkRequest;
 struct EncodedChunk;
 struct JobReport;
+struct PutChunkRequest;
+struct PutChunkResponse;
 struct ReadChunk;
 struct ReadChunkRequest;
 template <class Method>
@@ -86,7 +88,10 @@ class Node {
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
   Task<Result<net::EncodedChunk>> encode_chunk(std::string key, net::EncodeChunkRequest request, Buffer stored,
                                                Duration timeout);
-  // Serves the request as if a client had sent it with this access key. `unreachable` if no such client is connected.
+  // These serve a request as if it came from a client with this access key. `unreachable` if no such client is
+  // connected.
+  Task<Result<net::PutChunkResponse>> put_chunk(std::string key, net::PutChunkRequest request, Buffer stored,
+                                                Duration timeout);
   Task<Result<net::Reply<net::ReadChunk>>> read_chunk(std::string key, net::ReadChunkRequest request, Duration timeout);
   // Whether the cluster admits only nodes that encrypt their disks.
   bool requires_encryption() const;

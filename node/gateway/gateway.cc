@@ -108,6 +108,9 @@ node::OwnNode Gateway::own_node(const std::string& key) {
   own.encode = [this, key](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
     return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(key, request, stored, timeout); });
   };
+  own.put = [this, key](net::PutChunkRequest request, Buffer stored, Duration timeout) {
+    return ask_node<net::PutChunkResponse>([=, this] { return node_.put_chunk(key, request, stored, timeout); });
+  };
   own.read = [this, key](net::ReadChunkRequest request, Duration timeout) {
     return ask_node<net::Reply<net::ReadChunk>>([=, this] { return node_.read_chunk(key, request, timeout); });
   };

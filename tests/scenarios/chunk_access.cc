@@ -13,11 +13,13 @@
 #include "net/messages/repair.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/client/transfer/storer.h"
+#include "node/model/access/chunk_voucher.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/upload_messages.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/scenarios/killed_at_end.h"
+#include "tests/scenarios/limited_client.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
@@ -29,7 +31,6 @@ void forget_tokens(node::TokenCache& tokens) {
   std::construct_at(&tokens);
 }
 
-constexpr Duration kAccessTimeout = seconds(20);
 constexpr const char *kHidden = "/hidden/file", *kLarge = "/open/large", *kSingle = "/open/single/file";
 
 struct Attacks {
@@ -44,35 +45,6 @@ struct Attacks {
     ++refused;
     if (!holds && violation.empty()) violation = std::move(what);
   }
-};
-
-// Nothing if the request succeeded.
-using Refusal = std::optional<Code>;
-
-template <class T>
-Refusal refusal_in(const Result<T>& response) {
-  if (response.ok()) return std::nullopt;
-  return response.error().code();
-}
-
-struct LimitedClient {
-  LimitedClient(Env& env, const Attacks& attacks, const node::AccessKeyText& key) : end(env, attacks.plan, key) {}
-
-  template <class Method>
-  Task<Result<typename Method::Response>> ask(NodeId node, typename Method::Request request, Buffer payload) {
-    net::CallOptions options(kAccessTimeout, std::move(payload));
-    auto reply = co_await end.session.peers().call<Method>(end.session.target(node), request, std::move(options));
-    if (!reply.ok()) co_return reply.error();
-    co_return std::move(reply->response);
-  }
-  // Returns the reason of a refusal.
-  Task<Refusal> read(NodeId node, ChunkId chunk, std::optional<net::ChunkToken> token) {
-    net::ReadChunkRequest request{.id = chunk, .length = kChunkStoredMax, .token = token.value_or(net::ChunkToken())};
-    auto read = co_await ask<net::ReadChunk>(node, std::move(request), Buffer());
-    co_return refusal_in(read);
-  }
-
-  FullClient end;
 };
 
 Task<Status> store(FullClient& client, std::string path, ByteView content) {
@@ -155,7 +127,7 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
 }
 
 struct Answers {
-  Refusal touched, put, garbage, found, encoded, shard;
+  Refusal touched, put, garbage, forged, found, encoded, shard;
   bool existed = false, checked = false;
   std::uint32_t length = 0;
   bool operator==(const Answers&) const = default;
@@ -173,6 +145,10 @@ Task<Answers> probe(LimitedClient& writer, NodeId holder, const chunker::StoredC
   const Buffer first = chunker::make_shards(encoding.code, chunk.id, chunk.stored).front();
   answers.shard = refusal_in(co_await writer.ask<net::PutChunk>(holder, put_shard, first));
   const net::PutChunkRequest put{.id = chunk.id};
+  // The voucher is that of a key without a secret.
+  const net::PutChunkRequest forged{.id = chunk.id,
+                                    .voucher = node::ChunkVouchers(node::Rights::everything()).issue(chunk.id)};
+  answers.forged = refusal_in(co_await writer.ask<net::PutChunk>(holder, forged, garbage));
   auto wrong = co_await writer.ask<net::PutChunk>(holder, put, std::move(garbage));
   answers.garbage = refusal_in(wrong);
   auto sent = co_await writer.ask<net::PutChunk>(holder, put, chunk.stored);
@@ -219,6 +195,7 @@ Task<Status> probe_for_content(LimitedClient& writer, Attacks& attacks) {
     attacks.expect(!known.put && known.touched == Code::not_found, "a write-only key cannot store");
     attacks.expect(known.shard == Code::permission_denied && known.encoded == known.shard, "a limited key made shards");
     attacks.expect(known.garbage == Code::invalid_argument, "bytes that do not match their id were accepted");
+    attacks.expect(known.forged == Code::invalid_argument, "a client has vouched for the bytes of a chunk");
   }
   const ByteVector before = co_await totals(writer);
   CO_RETURN_IF_ERROR(co_await store(writer.end, "/drop/new", other));
@@ -496,7 +473,8 @@ Task<Status> attack(Env& env, Attacks* attacks) {
   CO_ASSIGN_OR_RETURN(node::AccessKeyText writer_key, co_await make_key(root, "w:/drop"));
   CO_ASSIGN_OR_RETURN(node::AccessKeyText editor_key, co_await make_key(root, "rw:/open"));
   CO_ASSIGN_OR_RETURN(node::OpenedFile hidden, co_await root.files.open(kHidden, kAccessTimeout));
-  LimitedClient reader(env, *attacks, reader_key), writer(env, *attacks, writer_key), editor(env, *attacks, editor_key);
+  LimitedClient reader(env, attacks->plan, reader_key), writer(env, attacks->plan, writer_key),
+      editor(env, attacks->plan, editor_key);
   const std::array<LimitedClient*, 3> clients = {&reader, &writer, &editor};
   Status done;
   for (LimitedClient* client : clients)

@@ -398,6 +398,24 @@ def uploads_of_limited_keys(cluster, s3):
     expect_status(s3.ask("DELETE", "/home"), 204, "an unfinished upload does not keep its bucket")
 
 
+def total(cluster, metric):
+    texts = [cluster.run("metrics", "--node", node["id"]).decode() for node in cluster.json("nodes")["nodes"]]
+    return sum(int(number) for text in texts for number in re.findall(rf"^{metric} (\d+)", text, re.MULTILINE))
+
+
+def chunks_are_hashed_once(cluster, s3):
+    put(s3, "/hashed")
+    made, content = cluster.json("key", "create", "rw:/hashed"), os.urandom(200_000)
+    limited = S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"])
+    before = total(cluster, "vortex_received_hashed_bytes_total")
+    put(limited, "/hashed/object", content)
+    expect(limited.ask("GET", "/hashed/object").body == content, "the object of a limited key")
+    expect(total(cluster, "vortex_received_hashed_bytes_total") == before, "holders accept the ids of a gateway")
+    cluster.run("--key", made["key"], "store", "-", "/hashed/file", stdin=os.urandom(200_000))
+    expect(total(cluster, "vortex_received_hashed_bytes_total") >= before + 400_000, "but not those of a client")
+    remove_bucket(cluster, s3, "hashed")
+
+
 def public_buckets(cluster, s3, other):
     def status(path, method="GET", **query):
         return other.send(method, path, query, {}, None).status
@@ -541,6 +559,7 @@ def main(programs):
         copy_sources(s3)
         uploads_of_limited_keys(cluster, s3)
         copied_parts(cluster, s3)
+        chunks_are_hashed_once(cluster, s3)
         checksums_and_habits_of_minio(s3)
         descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)

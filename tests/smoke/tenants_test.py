@@ -316,6 +316,19 @@ def slow_lifecycle_pass(cluster):
     cluster.run("tenant", "set", "slow", "--requests", "none")
 
 
+def later_bandwidth_limit(cluster):
+    """On a single node, all chunks of a gateway stay in the process."""
+    boss = new_tenant(cluster, "limited-later")
+    boss.s3.ask("PUT", "/bucket")
+    cluster.run("tenant", "set", "limited-later", "--bandwidth", "1MiB")
+    began = time.monotonic()
+    for number in range(100):
+        expect(boss.s3.ask("PUT", f"/bucket/{number}", body=os.urandom(200 << 10)).status == 200, "a limited tenant stores")
+        if time.monotonic() - began > 2:
+            return
+    expect(False, "a new limit applies to a gateway that is connected already")
+
+
 def space(programs):
     with Cluster(programs, 1, flags=("--partitions", "4", "--http-lifecycle-day", "1s")) as cluster:
         waiting = full_trash(cluster)
@@ -330,6 +343,7 @@ def space(programs):
     with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
         unfinished_stores(cluster)
         quota_above(cluster)
+        later_bandwidth_limit(cluster)
 
 
 def main(programs):

@@ -71,6 +71,12 @@ Task<Status> RemoteHolders::await_bandwidth(std::size_t bytes) {
 Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                          Duration timeout) {
   net::PutChunkRequest request{.id = chunk, .form = form};
+  if (own.vouch) request.voucher = own.vouch(chunk);
+  if (own.put && node == own.id) {
+    auto response = co_await own.put(request, stored, timeout);
+    if (response.ok()) co_return response->receipt;
+    if (!response.is(Code::unreachable)) co_return response.error();
+  }
   net::CallOptions options(timeout, std::move(stored));
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::PutChunk>(node, request, std::move(options)));
   co_return reply.response.receipt;

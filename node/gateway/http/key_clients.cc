@@ -4,6 +4,7 @@
 #include "node/model/access/access_changes.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/bucket_policies.h"
+#include "node/model/access/chunk_voucher.h"
 
 namespace vnetfs::gateway {
 
@@ -210,6 +211,9 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   std::shared_ptr<KeyClient> client = clients_[id];
   if (known) client->parts.administrator = administrator;
   if (rights && !rights->user().empty()) client->parts.user = rights->user();
+  if (auto& vouch = client->parts.holders.own.vouch; rights && !vouch)
+    vouch =
+        std::bind_front(&node::ChunkVouchers::issue, node::ChunkVouchers(static_cast<const node::Rights&>(*rights)));
   client->used = env_.now();
   if (client->connected) co_return client;
   CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));

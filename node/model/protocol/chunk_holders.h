@@ -31,7 +31,10 @@ struct OwnNode {
   NodeId id;  // zero in other programs, which have none of the functions
   // The caller has computed the id from the bytes; it is not verified again.
   std::function<Task<Result<net::EncodedChunk>>(net::EncodeChunkRequest, Buffer, Duration timeout)> encode;
-  // Lets a gateway read from its own node. `unreachable` if the request must be sent over a connection.
+  // Returns the voucher with which holders accept that id from a limited key.
+  std::function<Id(const ChunkId&)> vouch;
+  // These let a gateway use its own node. `unreachable` if the request must be sent over a connection.
+  std::function<Task<Result<net::PutChunkResponse>>(net::PutChunkRequest, Buffer, Duration timeout)> put;
   std::function<Task<Result<net::Reply<net::ReadChunk>>>(net::ReadChunkRequest, Duration timeout)> read;
 };
 

@@ -25,7 +25,8 @@ struct PutChunkRequest {
   std::vector<NodeId> relay_to;
   std::optional<RelayedTenant> tenant;  // set by the node that relays; ignored in PutChunk
   bool relay_only = false;              // the node is no owner: it keeps no copy, and its own receipt is empty
-  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only)
+  std::optional<Id> voucher;            // a gateway has computed the id (node/model/access/chunk_voucher.h)
+  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only, voucher)
 };
 
 struct PutChunkResponse {

@@ -7,6 +7,7 @@
 #include "base/join_or_cancel.h"
 #include "chunker/unpack.h"
 #include "net/request_renewal.h"
+#include "node/model/access/chunk_voucher.h"
 #include "node/model/access/key_use.h"
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_messages.h"
@@ -38,6 +39,11 @@ std::optional<net::RelayedTenant> relayed_tenant(const net::PeerInfo& client) {
   if (client.tenant().empty()) return std::nullopt;
   const KeyIdentity& identity = static_cast<const Rights&>(*client.rights).identity();
   return net::RelayedTenant{identity.tenant, identity.tenant_created_ns, identity.bytes_per_s};
+}
+
+bool is_vouched_for(const net::PutChunkRequest& request, const net::PeerInfo& client) {
+  return request.voucher &&
+         ChunkVouchers(static_cast<const Rights&>(*client.rights)).valid(request.id, *request.voucher);
 }
 
 Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::RequestContext context,
@@ -88,7 +94,9 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
     const TenantTag tenant = tenant_tag(context.peer->rights.get());
     CO_ASSIGN_OR_RETURN(const auto space,
                         co_await service.tenant_space->reserve_copy(tenant, request.id, context.payload.size()));
-    CO_ASSIGN_OR_RETURN(receipt, co_await service.put_checked(request.id, std::move(context.payload), request.form));
+    const bool vouched = is_vouched_for(request, *context.peer);
+    CO_ASSIGN_OR_RETURN(receipt,
+                        co_await service.put_checked(request.id, std::move(context.payload), request.form, vouched));
   }
   if (!relays) co_return response;
   if (request.tenant && service.admit_relayed) {
@@ -315,11 +323,14 @@ Task<Result<Receipt>> ChunkService::put_shard(Id value, Buffer shard, ValueForm 
   co_return receipt(value, result, header.layout);
 }
 
-Task<Result<Receipt>> ChunkService::put_checked(ChunkId chunk, Buffer stored, std::uint16_t form) {
+Task<Result<Receipt>> ChunkService::put_checked(ChunkId chunk, Buffer stored, std::uint16_t form, bool vouched) {
   const auto length = static_cast<std::uint32_t>(stored.size());
-  auto work = [chunk, form, stored] { return is_chunk(chunk, form, stored.view()); };
-  const bool right = co_await env_.pool().run(std::move(work));
-  if (!right) co_return Error(Code::invalid_argument, "the bytes of the chunk do not match its id");
+  if (!vouched) {
+    hashed_bytes_.add(length);
+    auto work = [chunk, form, stored] { return is_chunk(chunk, form, stored.view()); };
+    const bool right = co_await env_.pool().run(std::move(work));
+    if (!right) co_return Error(Code::invalid_argument, "the bytes of the chunk do not match its id");
+  }
   bool existed = false;
   CO_ASSIGN_OR_RETURN(Receipt receipt, co_await put(chunk, std::move(stored), form, existed, true));
   // A copy that existed may have another form.
@@ -382,6 +393,10 @@ Task<Status> ChunkService::check_successor(const Receipt& receipt) {
   co_return Status();
 }
 
+Task<Result<net::PutChunkResponse>> ChunkService::receive(net::RequestContext context, net::PutChunkRequest request) {
+  return node::put(*this, std::move(context), std::move(request));
+}
+
 Task<Result<net::Reply<net::ReadChunk>>> ChunkService::read(net::RequestContext context,
                                                             net::ReadChunkRequest request) {
   if (!request.token) return node::get(*this, store_, std::move(context), std::move(request));
@@ -439,7 +454,7 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
 }
 
 void ChunkService::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::PutChunk>(node::put, std::ref(*this));
+  dispatcher.on<net::PutChunk>(&ChunkService::receive, this);
   dispatcher.on<net::PutRelayedChunk>(node::put_relayed, std::ref(*this));
   dispatcher.on<net::TouchChunk>(node::touch, std::ref(*this));
   dispatcher.on<net::SyncChunks>(node::sync, std::ref(*this));

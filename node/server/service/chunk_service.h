@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "base/env.h"
+#include "base/metrics.h"
 #include "net/dispatcher.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/protocol/chunk_messages.h"
@@ -49,11 +50,13 @@ class ChunkService {
   std::optional<Id> find_shard(const ChunkId& chunk, chunker::CodePolicy code) const;
   // Whether the sender of the request may learn that the chunk exists.
   Task<bool> may_find(const net::RequestContext& context, ChunkId chunk);
-  // Like put(), but verifies the bytes against the chunk id, and the receipt does not tell whether the chunk existed.
-  Task<Result<Receipt>> put_checked(ChunkId chunk, Buffer stored, std::uint16_t form);
+  // Like put(), but the receipt does not tell whether the chunk existed. Verifies the bytes against the chunk id,
+  // unless a gateway has `vouched` for them.
+  Task<Result<Receipt>> put_checked(ChunkId chunk, Buffer stored, std::uint16_t form, bool vouched = false);
   Task<Result<std::vector<Receipt>>> sync(std::vector<Receipt> staged);
 
-  // Checks the rights of the peer, or its token. The context needs no channel.
+  // These two check the rights of the peer, or its token. The context needs no channel.
+  Task<Result<net::PutChunkResponse>> receive(net::RequestContext context, net::PutChunkRequest request);
   Task<Result<net::Reply<net::ReadChunk>>> read(net::RequestContext context, net::ReadChunkRequest request);
   // Reads a chunk for replication to another node, throttled while clients are active. `busy` when too many such reads
   // are waiting.
@@ -97,6 +100,8 @@ class ChunkService {
   const ReceiptSealer& sealer_;
   const ChunkAccess access_;
   CopyThrottle throttle_;
+  Counter& hashed_bytes_ = env_.metrics().counter("vortex_received_hashed_bytes_total",
+                                                  "Bytes of new chunks that were verified against their ids");
   ResponseMemory responses_{env_.loop()};
 };
 
