@@ -13,7 +13,7 @@ target_link_libraries(vortex_dht_formats PUBLIC vortex_net vortex_wal PRIVATE Pk
 vortex_precompile(vortex_dht_formats)
 
 file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/model/schema/*.cc)
-foreach(name model/protocol/edit_request client/transfer/stream)
+foreach(name model/protocol/edit_request model/protocol/object_row client/transfer/stream)
   list(APPEND format_sources ${CMAKE_SOURCE_DIR}/node/${name}.cc)
 endforeach()
 add_library(vortex_node_formats STATIC ${format_sources})

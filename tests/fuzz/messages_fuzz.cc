@@ -11,6 +11,7 @@
 #include "node/model/protocol/feed_messages.h"
 #include "node/model/protocol/lookup_messages.h"
 #include "node/model/protocol/mirror_messages.h"
+#include "node/model/protocol/object_row.h"
 #include "node/model/protocol/session_messages.h"
 #include "node/model/protocol/trash_messages.h"
 #include "node/model/protocol/upload_messages.h"
@@ -41,6 +42,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 1:
       try_decode<GoodbyeBody>(body);
       break;
+    case 1023: {
+      std::vector<node::ObjectRow> rows;
+      (void)node::read_rows(body, rows).ok();
+      break;
+    }
 #define X(num, Name, ...)               \
   case num:                             \
     if (method & 0x8000) {              \

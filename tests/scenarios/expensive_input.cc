@@ -163,6 +163,7 @@ Task<Status> ExpensiveInput::deep_tree() {
     CO_RETURN_IF_ERROR(co_await attacker_->rename(top, deep));
   }
   CO_RETURN_IF_ERROR(co_await serve_victim());
+  CO_RETURN_IF_ERROR(co_await s3_->ask("GET", "?list-type=2", ""));
   CO_RETURN_IF_ERROR(co_await names().remove_tree(deep, kExpensiveTimeout));
   co_return Status();
 }

@@ -41,9 +41,9 @@ inline Task<void> serve_bucket(Env& env, std::string host, ClusterPlan plan, nod
   *ended = std::move(status);
 }
 
-inline void run_in_bucket(Run& run, const BucketWork& work, const std::function<void()>& meanwhile = nullptr) {
+inline void run_in_bucket(Run& run, const BucketWork& work, const std::function<void()>& meanwhile = nullptr,
+                          const ClusterPlan& plan = ClusterPlan()) {
   World& world = run.world();
-  const ClusterPlan plan;
   const node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;
   // Replicas and leaderships spread.

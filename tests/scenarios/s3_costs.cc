@@ -43,8 +43,12 @@ const std::vector<CostedRequest> kCostedRequests = {
     {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980, 5}},
     {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 1550, 7}},
     {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 5100, 16}},
-    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 63'000, 250}},
-    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 71'000, 250}},
+};
+
+const std::vector<CostedRequest> kCostedListings = {
+    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 24, 2300, 42}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 4800, 45}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 4800, 12}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
@@ -138,6 +142,10 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/own/stays", ""));
   std::string exceeded;
   for (const CostedRequest& kind : kCostedRequests)
+    CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
+  for (std::size_t number = 0; number < kCostsListed; ++number)
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/plain/" + std::to_string(number), ""));
+  for (const CostedRequest& kind : kCostedListings)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
   CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
   for (const CostedRequest& kind : kCostedWithVersions)

@@ -416,6 +416,28 @@ def chunks_are_hashed_once(cluster, s3):
     remove_bucket(cluster, s3, "hashed")
 
 
+def listings_of_files(cluster, s3):
+    def listed(**query):
+        return re.findall(rb"<Contents>.*?</Contents>", s3.ask("GET", "/tree", query).body)
+
+    def expect_same(keys, what):
+        # With another delimiter than the slash, the gateway reads each directory.
+        expect(list_keys(s3, "tree")[0] == keys and listed() == listed(delimiter="|"), what)
+
+    put(s3, "/tree")
+    put(s3, "/tree/a/object", b"1", **{"x-amz-storage-class": "GLACIER"})
+    cluster.run("mkdir", "/tree/a-made")
+    cluster.run("store", "-", "/tree/a-made/file", stdin=b"22")
+    cluster.run("ln", "-s", "a", "/tree/link")
+    before = total(cluster, "vortex_listings_irregular_total")
+    expect_same(["a-made/", "a-made/file", "a/object"], "directories, files and objects")
+    expect(total(cluster, "vortex_listings_irregular_total") == before, "the leader lists them")
+    expect(listed(prefix="link/") == listed(prefix="link/", delimiter="|") != [], "a prefix may lead through a symbolic link")
+    cluster.run("ln", "/tree/a-made/file", "/tree/b")
+    expect_same(["a-made/", "a-made/file", "a/object", "b"], "files with several names")
+    cluster.run("rm", "-r", "/tree")
+
+
 def public_buckets(cluster, s3, other):
     def status(path, method="GET", **query):
         return other.send(method, path, query, {}, None).status
@@ -560,6 +582,7 @@ def main(programs):
         uploads_of_limited_keys(cluster, s3)
         copied_parts(cluster, s3)
         chunks_are_hashed_once(cluster, s3)
+        listings_of_files(cluster, s3)
         checksums_and_habits_of_minio(s3)
         descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)

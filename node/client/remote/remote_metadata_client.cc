@@ -44,6 +44,7 @@ std::string route_of(const net::FindObjectRequest& request) { return request.pat
 std::string route_of(const net::OpenUploadRequest& request) { return FileHandles::without_handle(request.path); }
 std::string route_of(const net::ListFilesRequest& request) { return directory_route(request.path); }
 std::string route_of(const net::ListTreeRequest& request) { return directory_route(request.path); }
+std::string route_of(const net::ListObjectsRequest& request) { return directory_route(request.path); }
 std::string route_of(const net::ReadSmallFilesRequest& request) { return directory_route(request.directory); }
 
 bool depends_on_names(const Error& refusal) {

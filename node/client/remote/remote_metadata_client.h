@@ -48,6 +48,7 @@ std::string route_of(const net::LookUpFileRequest& request);
 std::string route_of(const net::OpenUploadRequest& request);
 std::string route_of(const net::ListFilesRequest& request);
 std::string route_of(const net::ListTreeRequest& request);
+std::string route_of(const net::ListObjectsRequest& request);
 std::string route_of(const net::ReadSmallFilesRequest& request);
 std::string route_of(const net::FindObjectRequest& request);
 std::string route_of(const auto&) { return std::string(); }

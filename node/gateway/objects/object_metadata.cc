@@ -68,8 +68,10 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
 
 bool is_stored_header(std::string_view name) { return std::ranges::find(kStoredHeaders, name) != kStoredHeaders.end(); }
 
-std::string storage_class_of(const node::Inode& file) {
-  const std::string name(text_in(file.attributes.xattrs, node::kStorageClassAttribute));
+std::string storage_class_of(const node::Inode& file) { return storage_class_of(node::ObjectRow::of("", file)); }
+
+std::string storage_class_of(const node::ObjectRow& object) {
+  const std::string name(object.storage_class);
   // Others can set any attribute of the file.
   return name.empty() || !validate(node::ClassPolicy::always(name)).ok() ? std::string(kStandardClass) : name;
 }
@@ -118,8 +120,14 @@ void set_labels(node::Attributes& attributes, const chunker::Etag& content, cons
 }
 
 std::string etag_of(const node::Inode& file) {
-  const std::string_view known = info_of(file).etag;
-  return known.empty() ? to_hex(file.etag) + "-1" : std::string(known);
+  std::string etag;
+  append_etag(node::ObjectRow::of("", file), etag);
+  return etag;
+}
+
+void append_etag(const node::ObjectRow& object, std::string& to) {
+  if (object.etag.empty()) to.append(to_hex(object.inner_etag)).append("-1");
+  to.append(object.etag);
 }
 
 bool has_derived_etag(const node::Inode& file) { return etag_of(file).ends_with("-1") && info_of(file).parts.empty(); }
@@ -145,9 +153,11 @@ std::optional<EncryptedLayout> encrypted_layout_of(const node::Inode& file) {
   return EncryptedLayout::parse(info_of(file).encryption, file.size);
 }
 
-std::uint64_t object_size(const node::Inode& file) {
-  const auto layout = encrypted_layout_of(file);
-  return layout ? layout->size() : file.size;
+std::uint64_t object_size(const node::Inode& file) { return object_size(node::ObjectRow::of("", file)); }
+
+std::uint64_t object_size(const node::ObjectRow& object) {
+  const auto layout = object.encryption.empty() ? std::nullopt : EncryptedLayout::parse(object.encryption, object.size);
+  return layout ? layout->size() : object.size;
 }
 
 bool lists_etag(std::string_view list, const std::string& etag) {

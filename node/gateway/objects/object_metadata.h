@@ -10,7 +10,7 @@
 #include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/encrypted_layout.h"
 #include "node/gateway/objects/object_checksum.h"
-#include "node/model/schema/inode.h"
+#include "node/model/protocol/object_row.h"
 #include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
@@ -20,6 +20,7 @@ bool is_stored_header(std::string_view name);
 inline constexpr std::string_view kStorageClassHeader = "x-amz-storage-class", kStandardClass = "STANDARD";
 // The class that a client or a lifecycle rule has given the object.
 std::string storage_class_of(const node::Inode& file);
+std::string storage_class_of(const node::ObjectRow& object);
 // The attributes for the headers of a request that are kept with an object, sorted by name. `too_large` if there are
 // too many, and `invalid_argument` if its tags are malformed.
 Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);
@@ -44,6 +45,7 @@ void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute);
 // Without quotes: the MD5 of an object that was stored in one piece. A file that was changed by other means has another
 // ETag, with a hyphen, so that clients do not take it for an MD5.
 std::string etag_of(const node::Inode& file);
+void append_etag(const node::ObjectRow& object, std::string& to);
 // True for such a file and its copies.
 bool has_derived_etag(const node::Inode& file);
 // Whether the file was stored over HTTP, with this content or an earlier one.
@@ -54,6 +56,7 @@ ContentLabels labels_of(const node::Inode& file);
 std::optional<EncryptedLayout> encrypted_layout_of(const node::Inode& file);
 // The size for S3, which is that of the plaintext.
 std::uint64_t object_size(const node::Inode& file);
+std::uint64_t object_size(const node::ObjectRow& object);
 // Whether the value of a condition, a list of ETags or "*", contains this one.
 bool lists_etag(std::string_view list, const std::string& etag);
 // The header fields of a response that describe the file, or only its content.

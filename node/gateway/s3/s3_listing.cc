@@ -5,6 +5,7 @@
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_rows.h"
 #include "node/gateway/objects/object_versions.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/model/schema/object_places.h"
@@ -204,13 +205,16 @@ Task<Status> KeyPage::collect() {
 }
 
 struct FoundKeys {
+  ObjectRows first;  // those that need no KeyWalk; the others follow them
   std::vector<ListedKey> keys;
   std::vector<WalkedKey> prefixes;
   std::string last, last_version;  // after which the next page begins
   bool truncated = false;
+
+  std::size_t size() const { return first.rows.size() + keys.size() + prefixes.size(); }
 };
 
-Task<Result<FoundKeys>> find_keys(S3Request& request, std::string bucket, const ListQuery& query) {
+Task<Result<FoundKeys>> walk_keys(S3Request& request, std::string bucket, const ListQuery& query) {
   ReadAhead ahead;
   ahead.below = query.delimiter == "/" ? node::Below::first_entries : node::Below::read_ahead;
   ahead.prefix = query.prefix;
@@ -238,6 +242,28 @@ Task<Result<FoundKeys>> find_keys(S3Request& request, std::string bucket, const 
   co_return found;
 }
 
+// The leaders list ordinary objects. From where they cannot, the gateway reads the directories.
+Task<Result<FoundKeys>> find_keys(S3Request& request, std::string bucket, ListQuery query) {
+  ObjectRows first;
+  if (!query.versions && query.max > 0 && (query.delimiter.empty() || query.delimiter == "/")) {
+    const ObjectRows::Query wanted{query.prefix, query.after, !query.delimiter.empty(), query.max + 1};
+    CO_ASSIGN_OR_RETURN(first, co_await ObjectRows::read(request.client, bucket, wanted));
+  }
+  FoundKeys found;
+  const std::size_t max = query.max;
+  // The key behind the page shows that it is truncated. If that is still to be found, the last one is read again.
+  found.truncated = first.rows.size() > max;
+  if (found.truncated || (!first.complete && first.rows.size() == max && max > 0))
+    first.rows.resize(found.truncated ? max : max - 1);
+  if (!first.rows.empty()) query.after = found.last = first.key_of(first.rows.back());
+  if (!found.truncated && !first.complete) {
+    query.max -= static_cast<std::uint32_t>(first.rows.size());
+    CO_ASSIGN_OR_RETURN(found, co_await walk_keys(request, std::move(bucket), query));
+  }
+  found.first = std::move(first);
+  co_return found;
+}
+
 // A prefix that leads to the snapshots of a directory lists these, if there are any.
 Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& request, std::string bucket, ListQuery query) {
   const std::string base = snapshots_prefix(query.prefix);
@@ -250,11 +276,36 @@ Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& request, std::string b
   if (!snapshots) co_return co_await find_keys(request, std::move(bucket), query);
   query.prefix.erase(0, base.size());
   query.after.erase(0, query.after < base ? std::string::npos : base.size());
-  CO_ASSIGN_OR_RETURN(FoundKeys found, co_await find_keys(request, bucket + "/" + base, query));
+  CO_ASSIGN_OR_RETURN(FoundKeys found, co_await walk_keys(request, bucket + "/" + base, query));
   for (WalkedKey& key : found.keys) key.key.insert(0, base);
   for (WalkedKey& key : found.prefixes) key.key.insert(0, base);
   found.last.insert(0, base);
   co_return found;
+}
+
+// `text` is for reuse.
+void write_content(XmlWriter& xml, const node::ObjectRow& object, std::string& text) {
+  append_etag(object, text.assign("\""));
+  xml.add("ETag", text.append("\"")).add("StorageClass", storage_class_of(object));
+  xml.add("Size", std::to_string(object_size(object)));
+}
+
+void write_rows(XmlWriter& xml, const S3Request& request, const ListQuery& query, const ObjectRows& found,
+                node::ObjectRow::Kind kind) {
+  std::string text;
+  for (const node::ObjectRow& row : found.rows) {
+    if (row.kind != kind) continue;
+    text.assign(found.base).append(row.key);
+    if (query.encoded) text = written(query, text);
+    if (kind == node::ObjectRow::Kind::prefix) {
+      xml.open("CommonPrefixes").add("Prefix", text).close();
+      continue;
+    }
+    xml.open("Contents").add("Key", text).add("LastModified", iso_date(row.modified));
+    write_content(xml, row, text);
+    if (query.owner) add_owner(xml.open("Owner"), request, row.uid).close();
+    xml.close();
+  }
 }
 
 void write_key(XmlWriter& xml, const S3Request& request, const ListQuery& query, const ListedKey& found) {
@@ -263,10 +314,8 @@ void write_key(XmlWriter& xml, const S3Request& request, const ListQuery& query,
   xml.open(marker ? "DeleteMarker" : query.versions ? "Version" : "Contents").add("Key", written(query, found.key));
   if (query.versions) xml.add("VersionId", version_id_of(inode)).add("IsLatest", found.latest ? "true" : "false");
   xml.add("LastModified", iso_date(inode.attributes.modified));
-  if (!marker) {
-    xml.add("ETag", "\"" + etag_of(inode) + "\"").add("StorageClass", storage_class_of(inode));
-    xml.add("Size", std::to_string(inode.type == node::FileType::directory ? 0 : object_size(inode)));
-  }
+  std::string text;
+  if (!marker) write_content(xml, node::ObjectRow::of(found.key, inode), text);
   if (query.owner) add_owner(xml.open("Owner"), request, inode.attributes.uid).close();
   xml.close();
 }
@@ -278,7 +327,7 @@ std::string list_xml(const S3Request& request, const ListQuery& query, const Fou
   if (!query.delimiter.empty()) xml.add("Delimiter", written(query, query.delimiter));
   if (query.encoded) xml.add("EncodingType", "url");
   if (query.second) {
-    xml.add("KeyCount", std::to_string(found.keys.size() + found.prefixes.size()));
+    xml.add("KeyCount", std::to_string(found.size()));
     if (query.continued) xml.add("ContinuationToken", query.token);
     if (!query.start.empty()) xml.add("StartAfter", written(query, query.start));
     if (found.truncated) xml.add("NextContinuationToken", to_hex(as_bytes(found.last)));
@@ -290,7 +339,9 @@ std::string list_xml(const S3Request& request, const ListQuery& query, const Fou
     xml.add("Marker", written(query, query.after));
     if (found.truncated && !query.delimiter.empty()) xml.add("NextMarker", written(query, found.last));
   }
+  write_rows(xml, request, query, found.first, node::ObjectRow::Kind::object);
   for (const ListedKey& key : found.keys) write_key(xml, request, query, key);
+  write_rows(xml, request, query, found.first, node::ObjectRow::Kind::prefix);
   for (const WalkedKey& key : found.prefixes) xml.open("CommonPrefixes").add("Prefix", written(query, key.key)).close();
   return xml.finish();
 }
@@ -303,7 +354,7 @@ Task<Reply> list_objects(S3Request& request) {
   auto query = read_list_query(request.head);
   if (!query.ok()) co_return refuse(s3::kInvalidArgument, query.error());
   CO_ASSIGN_OR_EXPLAIN(auto found, co_await find_keys_or_snapshots(request, *path, *query), s3::kNoSuchBucket);
-  if (found.keys.empty() && found.prefixes.empty()) {
+  if (found.size() == 0) {
     auto bucket = co_await request.client.names.stat(*path, true, request.client.timeout);
     const bool missing = bucket.ok() ? bucket->type != node::FileType::directory : bucket.is(Code::not_found);
     if (missing) co_return refuse(s3::kNoSuchBucket);

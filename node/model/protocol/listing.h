@@ -67,6 +67,43 @@ struct TreePage {
   VORTEX_FIELDS(entries, more)
 };
 
+// Selects objects of S3 below a directory, by their keys relative to it. Its own key is the empty one.
+struct ObjectQuery {
+  static constexpr std::uint32_t kRowsMax = 1024;
+  std::string prefix;  // of the keys; it has no slash
+  std::string from;    // the least key; not less than `prefix`
+  bool group = false;  // a subdirectory with any key gets one row for all of them
+  std::uint32_t max = kRowsMax;
+  VORTEX_FIELDS(prefix, from, group, max)
+};
+
+enum class PageEnd : std::uint8_t {
+  complete,
+  more,
+  // What follows must be read with ListTree, which waits for leases and transactions, follows hard links, and shows
+  // escaped names.
+  irregular,
+  split,  // only between members: the part of the directory has been split
+};
+constexpr PageEnd max_enum_value(PageEnd) { return PageEnd::split; }
+
+struct ObjectPage {
+  ByteVector rows;  // see object_row.h; in the order of their keys
+  PageEnd end = PageEnd::complete;
+  // Only between members:
+  std::string next;         // with `more`: the key from which to continue
+  std::uint32_t steps = 0;  // names and directories that were read
+  VORTEX_FIELDS(rows, end, next, steps)
+};
+
+// What the leader of one part of a directory is to list.
+struct PartQuery {
+  Id partition_key;
+  ObjectQuery objects;
+  std::uint32_t bytes = 0;  // the page ends when its rows have so many
+  VORTEX_FIELDS(partition_key, objects, bytes)
+};
+
 // One more entry always fits a response.
 inline constexpr std::size_t kListingBytesMax = 640 * kKiB;
 

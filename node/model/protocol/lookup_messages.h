@@ -58,6 +58,23 @@ struct ListTreeRequest {
   VORTEX_FIELDS(path, query)
 };
 
+// Returns the current objects of S3 below a directory, in the order of their whole keys.
+struct ListObjectsRequest {
+  std::string path;
+  node::ObjectQuery query;
+  VORTEX_FIELDS(path, query)
+};
+
+// Asks a leader for the objects in and below parts of directories. It returns a page for each.
+struct WalkObjectsRequest {
+  std::vector<node::PartQuery> parts;
+  VORTEX_FIELDS(parts)
+};
+struct WalkObjectsResponse {
+  std::vector<node::ObjectPage> pages;
+  VORTEX_FIELDS(pages)
+};
+
 // Returns the partition key of a name's entry, or of a directory's own entries.
 struct LocateFileRequest {
   std::string path;

@@ -1,7 +1,11 @@
 #include "node/server/metadata/path_reader.h"
 
+#include <map>
+
+#include "base/bounded_tasks.h"
 #include "dht/partition/partition_machine.h"
 #include "node/model/schema/write_lease.h"
+#include "node/server/metadata/object_walk.h"
 
 namespace vnetfs::node {
 
@@ -10,6 +14,9 @@ namespace {
 constexpr std::size_t kPathStepsMax = 64, kDiskReadsMax = 4;
 // Without an answer in this time, the steps are read one by one, which also finds a new leader.
 constexpr Duration kPathTimeout = seconds(1);
+// A leader returns what it has found after this time. Walks run at the same time so that the disk gets several reads.
+constexpr Duration kWalkTime = milliseconds(500);
+constexpr std::size_t kWalksAtOnce = 32, kWalkBytesMax = kListingBytesMax * 5 / 4;
 
 using CachedRead = std::optional<dht::ReadResult>;
 
@@ -97,13 +104,22 @@ class PathWalk {
   std::optional<dht::Key> missed_;
 };
 
+Task<Status> walk_unless_late(Env& env, const LedPartition& led, const PartQuery& query, Instant enough,
+                              ObjectPage& page) {
+  page = ObjectPage{.end = PageEnd::more, .next = query.objects.from};
+  if (env.now() < enough) page = co_await walk_part(env, led, query, enough);
+  co_return Status();
+}
+
 }  // namespace
 
-PathReader::PathReader(net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
+PathReader::PathReader(Env& env, net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
                        const dht::PartitionTable& table, dht::AddressOf address_of)
-    : host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
+    : env_(env), host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
   dispatcher.on<net::ReadPath>(
       [this](net::RequestContext, net::ReadPathRequest request) { return read(std::move(request)); });
+  dispatcher.on<net::WalkObjects>(
+      [this](net::RequestContext, net::WalkObjectsRequest request) { return walk_here(std::move(request)); });
 }
 
 const dht::Partition* PathReader::leads(const Id& directory) {
@@ -177,6 +193,59 @@ Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std:
     top_directories_.put(top, PathStep{.version = steps[0].version, .entry = steps[0].entry});
   }
   co_return std::move(steps);
+}
+
+Task<Result<net::WalkObjectsResponse>> PathReader::walk_here(net::WalkObjectsRequest request) {
+  const LedPartition led = std::bind_front(&PathReader::leads, this);
+  const Instant enough = env_.now() + kWalkTime;
+  net::WalkObjectsResponse response{std::vector<ObjectPage>(request.parts.size())};
+  BoundedTasks tasks(env_.loop(), kWalksAtOnce);
+  for (std::size_t i = 0; i < request.parts.size(); ++i)
+    co_await tasks.start(walk_unless_late(env_, led, request.parts[i], enough, response.pages[i]));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
+  // Each page may exceed its share by some rows.
+  std::size_t bytes = 0;
+  for (ObjectPage& page : response.pages) {
+    bytes += page.rows.size() + page.next.size();
+    if (bytes > kWalkBytesMax) page = ObjectPage{.end = PageEnd::irregular};
+  }
+  co_return response;
+}
+
+Task<Status> PathReader::ask_to_walk(LeaderWalk walk, Duration timeout) {
+  net::WalkObjectsResponse response;
+  if (walk.leader) {
+    const net::CallOptions options(std::min(timeout, kWalkTime + kPathTimeout));
+    CO_ASSIGN_OR_RETURN(auto reply,
+                        co_await peers_.call<net::WalkObjects>(*walk.leader, std::move(walk.request), options));
+    response = std::move(reply.response);
+  } else {
+    CO_ASSIGN_OR_RETURN(response, co_await walk_here(std::move(walk.request)));
+  }
+  if (response.pages.size() != walk.pages.size()) co_return Code::bad_message;
+  for (std::size_t i = 0; i < walk.pages.size(); ++i) *walk.pages[i] = std::move(response.pages[i]);
+  co_return Status();
+}
+
+Task<std::vector<ObjectPage>> PathReader::walk_objects(std::vector<PartQuery> parts, Duration timeout) {
+  std::vector<ObjectPage> pages(parts.size(), ObjectPage{.end = PageEnd::irregular});
+  std::map<NodeId, LeaderWalk> walks;
+  for (std::size_t i = 0; i < parts.size() && table_.partitions() != 0; ++i) {
+    std::optional<net::Target> leader;
+    if (!leads(parts[i].partition_key)) {
+      const dht::PartitionNumber partition = dht::partition_of(parts[i].partition_key, table_.partitions());
+      leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
+      if (!leader) continue;
+    }
+    LeaderWalk& walk = walks[leader ? leader->id : NodeId()];
+    walk.leader = std::move(leader);
+    walk.request.parts.push_back(std::move(parts[i]));
+    walk.pages.push_back(&pages[i]);
+  }
+  BoundedTasks tasks(env_.loop(), kWalksAtOnce);
+  for (auto& entry : walks) co_await tasks.start(ask_to_walk(std::move(entry.second), timeout));
+  (void)(co_await tasks.join()).ok();
+  co_return pages;
 }
 
 }  // namespace vnetfs::node

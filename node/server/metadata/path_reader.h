@@ -1,6 +1,7 @@
 // Reads the steps of a path from the leader of a partition. Directories are near each other, so that one request is
 // often enough for a path of any depth. Those in the root are in other partitions than their entries: their ids are
 // remembered, and their own leaders confirm their names. Otherwise the root's leader would take part in every request.
+// Also has leaders list objects (object_walk.h).
 #pragma once
 
 #include "base/lru_cache.h"
@@ -14,11 +15,12 @@ namespace vnetfs::node {
 
 class PathReader final : public PathSource {
  public:
-  // The arguments must outlive it. Registers its message handler, so the dispatcher must not be in use yet.
-  PathReader(net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers, const dht::PartitionTable& table,
-             dht::AddressOf address_of);
+  // The arguments must outlive it. Registers its message handlers, so the dispatcher must not be in use yet.
+  PathReader(Env& env, net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
+             const dht::PartitionTable& table, dht::AddressOf address_of);
 
   Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) override;
+  Task<std::vector<ObjectPage>> walk_objects(std::vector<PartQuery> parts, Duration timeout) override;
   bool seems_to_exist(const dht::Key& key) override;
 
  private:
@@ -28,6 +30,16 @@ class PathReader final : public PathSource {
   Task<Result<net::ReadPathResponse>> read(net::ReadPathRequest request);
   const dht::Partition* leads(const Id& directory);
 
+  // The parts of one leader, and where their pages belong.
+  struct LeaderWalk {
+    std::optional<net::Target> leader;  // nothing: this node
+    net::WalkObjectsRequest request;
+    std::vector<ObjectPage*> pages;
+  };
+  Task<Status> ask_to_walk(LeaderWalk walk, Duration timeout);
+  Task<Result<net::WalkObjectsResponse>> walk_here(net::WalkObjectsRequest request);
+
+  Env& env_;
   dht::groups::Host& host_;
   net::Peers& peers_;
   const dht::PartitionTable& table_;

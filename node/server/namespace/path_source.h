@@ -1,4 +1,4 @@
-// Reading several steps of a path at once.
+// Reading several directories at once: the steps of a path, or the objects of a tree.
 #pragma once
 
 #include <string>
@@ -20,6 +20,9 @@ class PathSource {
   // as one node has, which may be none: then they are read one by one. The version of a directory's entry in the root
   // may be an earlier one, unless it is the last name.
   virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) = 0;
+  // Has the leaders of these parts list their objects, with one request to each leader. Returns a page for each part,
+  // which is empty and `irregular` if its leader has not answered.
+  virtual Task<std::vector<ObjectPage>> walk_objects(std::vector<PartQuery> parts, Duration timeout) = 0;
   // A guess from what a replica on this node has in memory.
   virtual bool seems_to_exist(const dht::Key& key) = 0;
 };

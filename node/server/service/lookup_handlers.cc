@@ -4,10 +4,12 @@
 #include "base/bounded_tasks.h"
 #include "base/loop_scheduler.h"
 #include "node/model/access/file_layout.h"
+#include "node/model/access/policy_limits.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/protocol/lookup_messages.h"
 #include "node/model/schema/object_places.h"
+#include "node/server/namespace/object_listing.h"
 #include "node/server/namespace/tree_listing.h"
 #include "node/server/service/handlers.h"
 #include "node/server/service/response_memory.h"
@@ -134,6 +136,26 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
   co_return page;
 }
 
+Task<Result<ObjectPage>> serve_object_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
+                                              net::ListObjectsRequest request) {
+  const Caller caller = service.caller_of(context);
+  const ObjectQuery& query = request.query;
+  if (query.from.size() > kPathMax || query.from < query.prefix || query.prefix.find('/') != std::string::npos)
+    co_return Error(Code::invalid_argument, "the prefix or the first key of the listing is invalid");
+  const ObjectPage irregular{.end = PageEnd::irregular};
+  Tree& tree = service.names().tree();
+  if (service.may_be_snapshot(request.path) || !tree.options().paths) co_return irregular;
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller, kObjectListingEntries));
+  CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
+                      co_await service.names().find_directory(caller, request.path, Permission::read,
+                                                              time_left(service.env(), context)));
+  CO_RETURN_IF_ERROR(caller.check_listing(directory.path));
+  // A policy may hide a part of the tree.
+  const PolicyLimits* limits = caller.rights->policy_limits();
+  if (limits && limits->forbid_below(Permission::read, directory.path.to_string())) co_return irregular;
+  co_return co_await list_objects(tree, directory.id, query, time_left(service.env(), context));
+}
+
 Task<Result<net::LocateFileResponse>> locate_file(FileService& service, net::RequestContext context,
                                                   net::LocateFileRequest request) {
   return service.locate(service.caller_of(context), std::move(request.path), time_left(service.env(), context));
@@ -222,6 +244,7 @@ void serve_lookups(net::Dispatcher& dispatcher, FileService& service) {
   dispatcher.on<net::LocateFile>(locate_file, std::ref(service));
   dispatcher.on<net::ListFiles>(with_memory(serve_listing));
   dispatcher.on<net::ListTree>(with_memory(serve_tree_listing));
+  dispatcher.on<net::ListObjects>(with_memory(serve_object_listing));
   dispatcher.on<net::ReadSmallFiles>(with_memory(read_small_files));
 }
 

@@ -398,6 +398,10 @@ Task<Status> read_ahead_beside_lease(Env&, BufferingKernel& one, FakeKernel& two
   request.query.below = Below::read_ahead;
   CO_ASSIGN_OR_RETURN(TreePage page, co_await two.client.files.call<net::ListTree>(request, true, kTimeout));
   EXPECT((page.entries.size() == 1 && page.entries.front().abridged && file->buffered != nullptr));
+  // The leader has no entry in the directory, and must not take it for empty.
+  const net::ListObjectsRequest objects{.path = "/outer"};
+  CO_ASSIGN_OR_RETURN(const ObjectPage rows, co_await two.client.files.call<net::ListObjects>(objects, true, kTimeout));
+  EXPECT((rows.end == PageEnd::irregular && file->buffered != nullptr));
   request.query.below = Below::everything;
   CO_ASSIGN_OR_RETURN(page, co_await two.client.files.call<net::ListTree>(request, true, kTimeout));
   EXPECT_EQ(page.entries.size(), 2u);
