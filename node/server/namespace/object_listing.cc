@@ -183,8 +183,9 @@ Task<Status> ObjectLister::read_parts() {
   const std::vector<PartState> parts = tree_.parts().cached(id);
   if (parts.size() == 1 || std::ranges::any_of(parts, &PartState::moving)) co_return Code::busy;
   std::vector<PartQuery> queries;
-  for (const PartState& part : parts)
-    queries.push_back(query_for(directory, part.partition_key, kRowsOfPartMin + wanted() * 5 / 4 / parts.size()));
+  const bool few = tree_.env().buggify("listing: the pages of parts end early");
+  const std::size_t rows = few ? 2 : kRowsOfPartMin + wanted() * 5 / 4 / parts.size();
+  for (const PartState& part : parts) queries.push_back(query_for(directory, part.partition_key, rows));
   const std::span<const ObjectPage> pages = co_await ask_leaders(std::move(queries));
   std::optional<std::string_view> next;
   for (std::size_t i = 0; i < parts.size(); ++i) {
