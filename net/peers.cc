@@ -17,10 +17,12 @@ constexpr int kHandshakeRoundTrips = 20;
 constexpr Duration kRepeatedHandshakeTimeout = seconds(15);
 constexpr std::size_t kSmallRequestMax = 2 * kKiB, kControlBacklogMin = 96 * kKiB, kControlBacklogMax = 4 * kMiB;
 
-// On a slow link, the contents of small files would keep the renewals of sessions and leases waiting.
-bool would_clog(const Channel* control, const Exchange& exchange, const LinkMeter& link) {
+// On a slow link, the contents of small files would keep the renewals of sessions and leases waiting. On a distant one,
+// they do not change connections with the measured rate, since TCP needs seconds to follow.
+bool would_clog(const Channel* control, const Exchange& exchange, const LinkMeter& link, bool distant) {
   if (!control || !follows_progress(exchange.method)) return false;
-  const std::size_t window = link.window(Direction::send, seconds(1), kControlBacklogMin, kControlBacklogMax);
+  const std::size_t window =
+      distant ? kControlBacklogMin : link.window(Direction::send, seconds(1), kControlBacklogMin, kControlBacklogMax);
   if (window == kControlBacklogMax) return false;
   const std::size_t size = encode(exchange.request).size();
   return size > kSmallRequestMax && control->call_bytes() + size > window;
@@ -96,7 +98,7 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
   for (bool last_try = false;; last_try = true) {
     Purpose purpose = purpose_of(exchange.method);
     Channel* channel = open_channel(to, purpose);
-    if (purpose == Purpose::control && would_clog(channel, exchange, context_.link)) {
+    if (purpose == Purpose::control && would_clog(channel, exchange, context_.link, all_distant())) {
       purpose = Purpose::bulk;
       channel = open_channel(to, purpose);
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/bounded_tasks.h"
 #include "node/client/remote/client_parts.h"
 #include "node/server/throttle/client_metrics.h"
 #include "tests/scenarios/simulated_mount.h"
@@ -44,6 +45,7 @@ class SlowLinks {
   Task<Status> make_directories(node::ClientParts& client);
   Task<Status> store(node::ClientParts& client);
   Task<Status> fetch(node::ClientParts& client);
+  Task<Status> store_small_files(node::ClientParts& client);
   Task<Status> write(SimulatedMount& mount);
   Task<Status> edit(SimulatedMount& mount);
   Task<Status> read(SimulatedMount& mount);
@@ -161,6 +163,48 @@ Task<Status> SlowLinks::fetch(node::ClientParts& client) {
   co_return Status();
 }
 
+Task<Status> store_batch(node::ClientParts& client, std::size_t files, std::size_t size, Duration timeout) {
+  std::vector<node::FileChange> batch;
+  while (batch.size() < files) {
+    node::op::Store file{ByteVector(size), {}, {}};
+    client.env.random().fill(file.content);
+    batch.emplace_back("/copies/" + client.env.random().id().hex(), std::move(file), client.names.change(timeout));
+  }
+  CO_ASSIGN_OR_RETURN(const auto results, co_await client.files.apply_batch(std::move(batch), timeout));
+  for (const auto& result : results)
+    if (!result.ok()) co_return result.error();
+  co_return Status();
+}
+
+// The simulator has no congestion control. A real TCP loses seconds with each change of the connection.
+Task<Status> SlowLinks::store_small_files(node::ClientParts& client) {
+  constexpr std::size_t kFiles = 8, kSize = 48 * kKiB;
+  const net::Target gateway = client.session.any_member();
+  const Instant deadline = client.env.now() + kTimeout;
+  const std::vector<net::Member> members = client.session.members().members;
+  for (const net::Member& member : members) co_await client.session.connect_to(member.id, deadline);
+  const std::size_t batches_per_second = 1 + line_.bytes_per_second / (kFiles * kSize);
+  BoundedTasks batches(client.env.loop(), batches_per_second);
+  for (std::size_t i = 0; i < 3 * batches_per_second; ++i) {
+    co_await batches.start(store_batch(client, kFiles, kSize, kTimeout));
+    const auto control = co_await client.session.peers().channel(gateway, net::Purpose::control, deadline);
+    if (!control.ok() || (*control)->call_bytes() >= kFiles * kSize)
+      batches.fail(Error(Code::failed, "contents took the connection of small requests"));
+  }
+  // As if the gateway's response were lost twice in the queue of the line.
+  for (std::size_t number = 1; number <= plan_.nodes; ++number) {
+    Machine& node = world_.machine(number);
+    if (node.host() != gateway.address.host) continue;
+    world_.network().clog(node, *client_);
+    world_.after(seconds(1), [this, &node] { world_.network().release(node, *client_); });
+  }
+  const Status refreshed = co_await client.session.refresh(kTimeout);
+  const net::Target after = client.session.any_member();
+  if (!refreshed.ok() || after.address != gateway.address || after.id != gateway.id)
+    batches.fail(Error(Code::failed, "the client changed its gateway"));
+  co_return co_await batches.join();
+}
+
 Task<Status> SlowLinks::write(SimulatedMount& mount) {
   client_->env().random().fill(content_);
   const node::NewInode empty;
@@ -250,6 +294,8 @@ void SlowLinks::run() {
     run_.expect(ended_ - begun_ < undisturbed + seconds(8), FailureKind::liveness, "the failover took too long");
   repair();
   put_behind_line(world_.machine(plan_.nodes), false);
+  put_behind_line(*client_, true);
+  as_client("store small files", &SlowLinks::store_small_files);
   run_.expect(wasteful_.empty(), FailureKind::liveness, "below 80% of the line or above 110% of the bytes" + wasteful_);
 }
 

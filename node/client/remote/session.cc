@@ -125,10 +125,13 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
     if (attempt_timeout <= Duration(0) && search.running == 0) break;
     TimerId timer = kNoTimer;
     if (next < nodes.size() && attempt_timeout > Duration(0)) {
+      // A full link delays every node, and a change of the gateway would begin a transfer on a new connection.
+      const bool in_use = nodes[next].address == gateway_.address && !failed_recently(gateway_.address);
+      const Instant ask_next = env_.now() + kAskNextAfter + (in_use ? for_losses : Duration(0));
       ++search.running;
       asking.spawn(ask_for_members(search, nodes[next++], attempt_timeout));
       auto wake = [&search] { search.changed.notify_all(); };
-      if (next < nodes.size()) timer = env_.clock().call_at(env_.now() + kAskNextAfter, UniqueFunction<void()>(wake));
+      if (next < nodes.size()) timer = env_.clock().call_at(ask_next, UniqueFunction<void()>(wake));
     }
     if (!search.members && search.running > 0) cancelled = !co_await search.changed.wait();
     env_.clock().cancel(timer);
@@ -198,6 +201,8 @@ Task<Status> Session::refresh(Duration timeout) {
   std::vector<net::Target> nodes = candidates();
   auto chosen = std::ranges::find(nodes, gateway_.address, &net::Target::address);
   const bool usable = chosen != nodes.end() && !failed_recently(gateway_.address);
+  // The first gateway was called by its address. Under its id it would get new connections, which start slowly.
+  if (usable && peers_.all_distant()) *chosen = gateway_;
   if (usable) std::rotate(nodes.begin(), chosen, chosen + 1);
   co_return co_await search(std::move(nodes), timeout);
 }
