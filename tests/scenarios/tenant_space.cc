@@ -196,12 +196,16 @@ class SpaceAttacks {
     co_await small.stop();
     co_return done;
   }
-  // The usual timeout ends before the wait for garbage. The error must name the reason all the same.
+  // The usual timeout ends before the wait for garbage. The error names the reason, and a later attempt is decided.
   Task<Status> impatient(std::string path) {
-    const node::Change usual = client_.names.change(seconds(30));
-    const auto stored = co_await client_.files.store_small(path, noise(60 * kKiB), node::Attributes(), usual);
-    if (stored.is(Code::busy) && stored.error().is(Reason::tenant_overuse)) co_return Code::no_space;
-    if (!stored.ok()) co_return stored.error();
+    for (std::size_t attempt = 0;; ++attempt) {
+      const node::Change usual = client_.names.change(seconds(30));
+      const auto stored = co_await client_.files.store_small(path, noise(60 * kKiB), node::Attributes(), usual);
+      if (stored.ok()) break;
+      const bool waits = stored.is(Code::busy) && stored.error().is(Reason::tenant_overuse);
+      if (!waits || attempt == plan_.nodes) co_return stored.error();
+      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(45)));
+    }
     in_records_ += 60 * kKiB;
     co_return co_await remove(path);
   }
@@ -560,15 +564,11 @@ const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
      {"leased locks", &SpaceAttacks::leased_locks, kAttempted, true}},
 };
 
-Task<Status> attack_new_tenant(FullClient& admin, Run& run, const ClusterPlan& plan, SpaceProgress& progress) {
-  CO_ASSIGN_OR_RETURN(const node::AccessKeyText key, co_await create_limited_tenant(admin, SpaceAttacks::kQuota));
-  SpaceAttacks attacks(admin.env, run, plan, key, admin, progress);
-  co_return co_await attacks.run();
-}
-
 Task<void> attack_space(Env& env, Run& run, ClusterPlan plan, node::AccessKeyText root_key, SpaceProgress& progress) {
   FullClient admin(env, plan, root_key);
-  const Status done = co_await attack_new_tenant(admin, run, plan, progress);
+  const node::AccessKeyText key = (co_await create_limited_tenant(admin, SpaceAttacks::kQuota)).value();
+  SpaceAttacks attacks(env, run, plan, key, admin, progress);
+  const Status done = co_await attacks.run();
   co_await admin.session.stop();
   progress.done = done;
 }

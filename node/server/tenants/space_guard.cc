@@ -29,6 +29,8 @@ constexpr std::size_t kUnrecordedChunksMax = 65'536;
 constexpr Duration kTenantQuotaTimeout = seconds(1), kRecountAfter = milliseconds(200), kAdmittedWithin = seconds(3);
 // After a failure, the garbage collector takes over within 30 s. Some scans follow until the chunks are erased.
 constexpr Duration kGarbageAwaited = seconds(60), kShortageEndsAfter = seconds(20);
+// For a write that comes again after a pause. It ends before the usual timeout of a request.
+constexpr Duration kGarbageAwaitedAgain = seconds(25);
 // Less growth does not show that garbage has made room: records have margins, and each refused store adds some.
 constexpr std::uint64_t kGrowthOfProgress = 16 * kKiB;
 // Until then, chunks may count both as recorded and as unrecorded.
@@ -87,6 +89,7 @@ Task<Result<std::uint64_t>> quota_of_tenant(Tree& tree, std::string tenant) {
 struct Shortage {
   Instant since = Instant::min(), until = Instant::min();
   std::uint64_t bytes = 0;  // of the first one; it ends when as much fits
+  bool unrelieved = false;  // no count has found room for it, also after `until`
 };
 
 }  // namespace
@@ -275,6 +278,8 @@ Task<void> SpaceGuard::watch(AccountPtr account) {
     if (counted.ok()) counted = co_await await_count(account, env_.now() + kAdmittedWithin);
     if (counted.is(Code::cancelled)) co_return;
     account->watched = account->lacks_room(env_.now());
+    Shortage& shortage = account->shortage;
+    if (!account->watched || account->room_for(SpaceUse::chunk) >= shortage.bytes) shortage.unrelieved = false;
     report_full(account->name, account->watched && env_.now() >= begun + kFullAfter);
   }
 }
@@ -336,7 +341,12 @@ void SpaceGuard::report_full(const std::string& tenant, bool full) {
 Error SpaceGuard::refusal(Account& account, std::uint64_t bytes, SpaceUse use) {
   const Instant now = env_.now();
   Shortage& shortage = account.shortage;
-  if (shortage.until <= now) shortage = {.since = now, .bytes = bytes};
+  if (shortage.until <= now) {
+    // Otherwise a client that pauses, or takes turns with the nodes, would be told to wait for ever.
+    const Instant earliest = now - (kGarbageAwaited - kGarbageAwaitedAgain);
+    const Instant since = shortage.unrelieved ? std::max(shortage.since, earliest) : now;
+    shortage = {.since = since, .bytes = bytes, .unrelieved = true};
+  }
   shortage.until = now + kShortageEndsAfter;
   account.refused_bytes = bytes;
   const std::string why =
