@@ -11,6 +11,8 @@ namespace vnetfs::net {
 namespace {
 // Requests may travel at this rate before the first report of progress arrives.
 constexpr std::size_t kUnmeasuredBytesPerSecond = 64 * kKiB;
+// Unless other requests take the link, that report arrives within this time, however much is on its way.
+constexpr Duration kFirstReportWithin = seconds(5);
 constexpr Duration kDistantPeerRoundTrip = milliseconds(30);
 // With the retransmissions of a few lost packets.
 constexpr int kHandshakeRoundTrips = 20;
@@ -26,6 +28,17 @@ bool would_clog(const Channel* control, const Exchange& exchange, const LinkMete
   if (window == kControlBacklogMax) return false;
   const std::size_t size = encode(exchange.request).size();
   return size > kSmallRequestMax && control->call_bytes() + size > window;
+}
+
+// For how long the link explains that a peer with these bytes of requests is silent. Only while other transfers advance
+// can they be waiting for their half of it.
+Duration time_on_link(std::size_t bytes, const LinkMeter& link, Instant now) {
+  const Duration at_worst = seconds(bytes / kUnmeasuredBytesPerSecond), stall = link.stall_allowance();
+  const Instant progress = std::max(link.last_progress(Direction::send), link.last_progress(Direction::receive));
+  if (now >= progress + kFirstReportWithin)
+    return std::min(at_worst, kFirstReportWithin) + std::min(stall, kFirstReportWithin);
+  const std::size_t half_rate = link.window(Direction::send, milliseconds(500), kUnmeasuredBytesPerSecond, kGiB);
+  return std::clamp<Duration>(kFirstReportWithin, seconds(bytes / half_rate), at_worst) + stall;
 }
 }  // namespace
 
@@ -316,15 +329,16 @@ std::vector<Peers::SilentPeer> Peers::silent_peers(Duration at_least) {
   std::vector<SilentPeer> silent;
   for (auto& [key, peer] : peers_) {
     SilentPeer one{peer->target};
+    std::size_t bytes = 0;
     for (Link& link : peer->links) {
       const bool connecting = link.busy && !link.channel && link.changed.size() > 0;
       if (connecting) one.silent = std::max<Duration>(one.silent, env_.now() - link.begun);
       if (!link.channel) continue;
       one.silent = std::max(one.silent, link.channel->silence(at_least));
-      one.sending = std::max<Duration>(one.sending, seconds(link.channel->call_bytes() / kUnmeasuredBytesPerSecond));
+      bytes = std::max(bytes, link.channel->call_bytes());
       one.target.id = link.channel->peer().id;
     }
-    one.sending += context_.link.stall_allowance();
+    one.sending = time_on_link(bytes, context_.link, env_.now());
     if (one.silent >= at_least) silent.push_back(std::move(one));
   }
   return silent;

@@ -26,7 +26,7 @@ class SlowLinks {
   };
   static constexpr std::array<Line, 3> kLines{{{6'250'000, 128 * kMiB}, {125'000, 16 * kMiB}, {1'250'000, 40 * kMiB}}};
   static constexpr Duration kDelay = milliseconds(50), kTimeout = seconds(30), kSmallRequestMax = seconds(3);
-  static constexpr std::size_t kBlock = 128 * kKiB;
+  static constexpr std::size_t kBlock = 128 * kKiB, kBatchFiles = 8, kBatchBytes = 384 * kKiB;
   using Step = Task<Status> (SlowLinks::*)(node::ClientParts&);
   using MountStep = Task<Status> (SlowLinks::*)(SimulatedMount&);
 
@@ -38,6 +38,9 @@ class SlowLinks {
   bool as_client(const std::string& what, Step step);
   bool as_mount(const std::string& what, MountStep step);
   void repair();
+  std::size_t batches_per_second() const { return 1 + line_.bytes_per_second / kBatchBytes; }
+  Machine& machine_of(const net::Target& node) { return *world_.find_machine(node.address.host); }
+  void delay_responses(Machine& node);
 
   Task<Status> with_client(Env& env, Step step);
   Task<Status> with_mount(Env& env, MountStep step);
@@ -45,7 +48,10 @@ class SlowLinks {
   Task<Status> make_directories(node::ClientParts& client);
   Task<Status> store(node::ClientParts& client);
   Task<Status> fetch(node::ClientParts& client);
+  Task<Status> store_batch(node::ClientParts& client);
   Task<Status> store_small_files(node::ClientParts& client);
+  Task<Status> lose_way_to_gateway(node::ClientParts& client);
+  Task<Status> lose_gateway_to_stranger(node::ClientParts& client);
   Task<Status> write(SimulatedMount& mount);
   Task<Status> edit(SimulatedMount& mount);
   Task<Status> read(SimulatedMount& mount);
@@ -163,46 +169,76 @@ Task<Status> SlowLinks::fetch(node::ClientParts& client) {
   co_return Status();
 }
 
-Task<Status> store_batch(node::ClientParts& client, std::size_t files, std::size_t size, Duration timeout) {
+Task<Status> SlowLinks::store_batch(node::ClientParts& client) {
   std::vector<node::FileChange> batch;
-  while (batch.size() < files) {
-    node::op::Store file{ByteVector(size), {}, {}};
+  while (batch.size() < kBatchFiles) {
+    node::op::Store file{ByteVector(kBatchBytes / kBatchFiles), {}, {}};
     client.env.random().fill(file.content);
-    batch.emplace_back("/copies/" + client.env.random().id().hex(), std::move(file), client.names.change(timeout));
+    batch.emplace_back("/copies/" + client.env.random().id().hex(), std::move(file), client.names.change(kTimeout));
   }
-  CO_ASSIGN_OR_RETURN(const auto results, co_await client.files.apply_batch(std::move(batch), timeout));
+  CO_ASSIGN_OR_RETURN(const auto results, co_await client.files.apply_batch(std::move(batch), kTimeout));
   for (const auto& result : results)
     if (!result.ok()) co_return result.error();
   co_return Status();
 }
 
+void SlowLinks::delay_responses(Machine& node) {
+  world_.network().clog(node, *client_);
+  world_.after(seconds(1), [this, &node] { world_.network().release(node, *client_); });
+}
+
 // The simulator has no congestion control. A real TCP loses seconds with each change of the connection.
 Task<Status> SlowLinks::store_small_files(node::ClientParts& client) {
-  constexpr std::size_t kFiles = 8, kSize = 48 * kKiB;
   const net::Target gateway = client.session.any_member();
   const Instant deadline = client.env.now() + kTimeout;
   const std::vector<net::Member> members = client.session.members().members;
   for (const net::Member& member : members) co_await client.session.connect_to(member.id, deadline);
-  const std::size_t batches_per_second = 1 + line_.bytes_per_second / (kFiles * kSize);
-  BoundedTasks batches(client.env.loop(), batches_per_second);
-  for (std::size_t i = 0; i < 3 * batches_per_second; ++i) {
-    co_await batches.start(store_batch(client, kFiles, kSize, kTimeout));
+  BoundedTasks batches(client.env.loop(), batches_per_second());
+  for (std::size_t i = 0; i < 3 * batches_per_second(); ++i) {
+    co_await batches.start(store_batch(client));
     const auto control = co_await client.session.peers().channel(gateway, net::Purpose::control, deadline);
-    if (!control.ok() || (*control)->call_bytes() >= kFiles * kSize)
+    if (!control.ok() || (*control)->call_bytes() >= kBatchBytes)
       batches.fail(Error(Code::failed, "contents took the connection of small requests"));
   }
   // As if the gateway's response were lost twice in the queue of the line.
-  for (std::size_t number = 1; number <= plan_.nodes; ++number) {
-    Machine& node = world_.machine(number);
-    if (node.host() != gateway.address.host) continue;
-    world_.network().clog(node, *client_);
-    world_.after(seconds(1), [this, &node] { world_.network().release(node, *client_); });
-  }
+  delay_responses(machine_of(gateway));
   const Status refreshed = co_await client.session.refresh(kTimeout);
   const net::Target after = client.session.any_member();
   if (!refreshed.ok() || after.address != gateway.address || after.id != gateway.id)
     batches.fail(Error(Code::failed, "the client changed its gateway"));
   co_return co_await batches.join();
+}
+
+// The other nodes still reach the gateway, so they do not report it. The client must leave it before the timeout.
+Task<Status> SlowLinks::lose_way_to_gateway(node::ClientParts& client) {
+  CO_RETURN_IF_ERROR(co_await store_batch(client));
+  Machine& gateway = machine_of(client.session.any_member());
+  world_.network().cut(*client_, gateway);
+  BoundedTasks batches(client.env.loop(), batches_per_second());
+  for (std::size_t i = 0; i < batches_per_second(); ++i) co_await batches.start(store_batch(client));
+  const Status stored = co_await batches.join();
+  world_.network().heal(*client_, gateway);
+  co_return stored;
+}
+
+void become_other_cluster(Machine& machine, std::uint16_t port) {
+  node::NodeOptions options;
+  options.data = "other";
+  options.create = true;
+  options.listen = Address{"0.0.0.0", port};
+  options.advertise = machine.address(port);
+  options.transport = net::Transport::plain;
+  options.partitions = 1;
+  machine.kill();
+  machine.start([options](Env& env) { return std::make_unique<FullNode>(env, options, nullptr); });
+}
+
+// The client notices the end of its gateway when the new node already listens.
+Task<Status> SlowLinks::lose_gateway_to_stranger(node::ClientParts& client) {
+  Machine& gateway = machine_of(client.session.any_member());
+  delay_responses(gateway);
+  world_.after(Duration(0), [this, &gateway] { become_other_cluster(gateway, plan_.port); });
+  co_return co_await store_batch(client);
 }
 
 Task<Status> SlowLinks::write(SimulatedMount& mount) {
@@ -296,6 +332,8 @@ void SlowLinks::run() {
   put_behind_line(world_.machine(plan_.nodes), false);
   put_behind_line(*client_, true);
   as_client("store small files", &SlowLinks::store_small_files);
+  as_client("store while the gateway is cut off", &SlowLinks::lose_way_to_gateway);
+  as_client("store while another cluster takes the gateway's address", &SlowLinks::lose_gateway_to_stranger);
   run_.expect(wasteful_.empty(), FailureKind::liveness, "below 80% of the line or above 110% of the bytes" + wasteful_);
 }
 

@@ -1,5 +1,7 @@
 #include "node/client/remote/remote_metadata_client.h"
 
+#include <utility>
+
 #include "base/backoff.h"
 #include "node/model/access/file_handle.h"
 #include "node/model/protocol/refer_time.h"
@@ -59,7 +61,7 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
                                         bool repeatable, Duration timeout, std::optional<net::Target>* member) {
   const Instant begun = env_.now();
   Backoff backoff(env_, env_.now() + timeout, kRetryPauseMin, kRetryPauseMax);
-  bool unknown = false;
+  bool unknown = false, met_stranger = false;
   std::optional<Error> isolation;  // says more than the errors of nodes that are down
   for (auto chosen = member && *member ? *member : selector_.leader_for(route);; chosen.reset()) {
     net::Target target = chosen ? *chosen : selector_.next();
@@ -71,15 +73,17 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
     const Error& error = sent.error();
     // This node cannot serve the client at the moment, because it has no contact to a majority.
     const bool isolated = error.is(Code::too_few_nodes) && error.retry_after_ms() > 0;
-    const bool lost = in_doubt(error), refused = is_transient_refusal(error) || isolated;
-    if (lost || error.is(Code::unreachable) || isolated) selector_.failed(target, error);
+    // A node of another cluster has taken the address of a member. If there is a second one, the cluster is gone.
+    const bool stranger = error.is(Code::wrong_cluster), replaced = stranger && std::exchange(met_stranger, true);
+    const bool lost = in_doubt(error), refused = is_transient_refusal(error) || isolated || stranger;
+    if (lost || error.is(Code::unreachable) || isolated || stranger) selector_.failed(target, error);
     if (isolated) isolation = error;
     unknown = unknown || (lost && !exchange.method.idempotent);
     const bool safe = refused || (lost && (repeatable || exchange.method.idempotent));
     // A node counts the space before each refusal. If the deadline cut that off, the reason would be lost.
     const bool last = backoff.expired() || (error.is(Reason::tenant_overuse) && backoff.left() < timeout / 10);
     // Members keep operation records for a limited time only.
-    if (!safe || last || (unknown && env_.now() - begun >= kRetryTimeMax)) {
+    if (!safe || last || replaced || (unknown && env_.now() - begun >= kRetryTimeMax)) {
       const bool later = !changes.empty() && may_succeed_later(*changes.front(), error);
       if (unknown && (lost || refused || later)) co_return Code::outcome_unknown;
       co_return isolation&& error.is(Code::unreachable) ? *isolation : error;

@@ -315,7 +315,8 @@ std::vector<net::Target> Session::candidates() const {
 }
 
 void Session::failed(const net::Target& target, const Error& error) {
-  if (!in_doubt(error) && !error.is(Code::unreachable) && !error.is(Code::too_few_nodes)) return;
+  const bool gone = error.is(Code::unreachable) || error.is(Code::wrong_cluster);
+  if (!in_doubt(error) && !gone && !error.is(Code::too_few_nodes)) return;
   failures_[target.address] = env_.now();
   refresh_early_.notify_all();
   std::erase_if(helpers_, [&](const net::Target& helper) { return helper.address == target.address; });
@@ -361,7 +362,8 @@ Task<Status> Session::send(const net::Exchange& exchange, Duration timeout) {
     const Duration pause = milliseconds(reply.error().retry_after_ms());
     // The node is overloaded, or has no contact to a majority, as during an election. It has not executed the request.
     const bool later = (reply.is(Code::busy) || reply.is(Code::too_few_nodes)) && pause > Duration(0);
-    const bool elsewhere = reply.is(Code::unreachable) || (exchange.method.idempotent && reply.is(Code::closed));
+    const bool gone = reply.is(Code::unreachable) || reply.is(Code::wrong_cluster);
+    const bool elsewhere = gone || (exchange.method.idempotent && reply.is(Code::closed));
     const bool tried_all = tries > members_.members.size() || gateway_.address == to.address;
     const bool again = later || (elsewhere && !tried_all);
     if (later && reply.is(Code::too_few_nodes)) isolation = reply;
