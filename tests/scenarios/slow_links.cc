@@ -334,6 +334,7 @@ void SlowLinks::run() {
   as_client("store small files", &SlowLinks::store_small_files);
   as_client("store while the gateway is cut off", &SlowLinks::lose_way_to_gateway);
   as_client("store while another cluster takes the gateway's address", &SlowLinks::lose_gateway_to_stranger);
+  put_behind_line(*client_, false);
   run_.expect(wasteful_.empty(), FailureKind::liveness, "below 80% of the line or above 110% of the bytes" + wasteful_);
 }
 
