@@ -45,7 +45,7 @@ Result<BucketDirectories::Listing> BucketReader::divide(const std::string& direc
     for (; open.size() > depth + 1; open.pop_back()) {
       Listing& listing = open.back().second;
       listing.more = listing.more || more;
-      if (listing.more && listing.entries.empty()) continue;
+      if (open.back().first.empty() || (listing.more && listing.entries.empty())) continue;
       const std::size_t entries = 1 + listing.entries.size();
       if (read_ahead_.insert(std::move(open.back())).second) entries_ahead_ += entries;
     }
@@ -58,7 +58,10 @@ Result<BucketDirectories::Listing> BucketReader::divide(const std::string& direc
     entry.inode = std::move(listed.inode);
     if (entry.inode.type != node::FileType::directory) continue;
     if (!listed.abridged || listed.depth > 0) reads_ahead_left_ -= reads_ahead_left_ > 0;
-    open.emplace_back(open.back().first + entry.name + "/", Listing{.more = listed.abridged});
+    // No request can name what lies beyond the longest path. It gets none, since the paths would grow quadratically.
+    const std::string& parent = open.back().first;
+    const bool named = (listed.depth == 0 || !parent.empty()) && parent.size() + entry.name.size() < kPathMax;
+    open.emplace_back(named ? parent + entry.name + "/" : std::string(), Listing{.more = listed.abridged});
   }
   leave(0, page.more);
   open.front().second.more = page.more;
