@@ -33,6 +33,8 @@ def main(programs):
         def snapshots():
             return cluster.json("snapshot", "list", "/home")["snapshots"]
 
+        # Small files are stored as chunks until their partition has its replicas.
+        cluster.wait_healthy()
         cluster.run("mkdir", "-p", "/home/directory")
         cluster.run("mkdir", "/cache")
         files = {name: os.urandom(SIZE) for name in ("moved", "linked", "copied", "directory/file")}
