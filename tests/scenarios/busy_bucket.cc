@@ -134,7 +134,10 @@ void await_leaders(Run& run, std::size_t nodes, const BucketLoad& load, std::siz
 }
 
 void busy_bucket_on(Run& run, std::size_t nodes, std::uint32_t partitions, std::size_t rate, std::size_t leaders) {
-  World& world = run.make_world(WorldOptions());
+  WorldOptions options;
+  // With hardly any memory, a leader commits too few changes for its partition to count as busy.
+  options.ordinary_settings = true;
+  World& world = run.make_world(options);
   ClusterPlan plan{.partitions = partitions};
   if (nodes > 64) plan.topology = dht::Topology::ring;
   BucketLoad load{.clients = nodes, .period = milliseconds(25)};

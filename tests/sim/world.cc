@@ -156,7 +156,7 @@ void World::note(EventKind kind, const Machine* machine, std::string_view text) 
 
 bool World::buggify(const Machine& machine, std::string_view site) {
   if (site.starts_with("setting:")) {
-    if (!Dice(seed_, site).chance(options_.buggify_settings)) return false;
+    if (options_.ordinary_settings || !Dice(seed_, site).chance(options_.buggify_settings)) return false;
     ++buggified_[std::string(site)];
     return true;
   }

@@ -44,6 +44,7 @@ struct WorldOptions {
   double buggify_sites = 0, buggify_fires = 0.1;
   // Sites whose names begin with "setting:" are asked once at a start. This share of them always fires in a run.
   double buggify_settings = 0;
+  bool ordinary_settings = false;  // none of them fires, whatever that share is
   // The duration of work on the thread pool.
   Delay pool_delay = Delay{microseconds(5), microseconds(100), 0, Duration(0)};
   LogLevel log_level = LogLevel::info;
