@@ -73,7 +73,7 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
     const Error& error = sent.error();
     // This node cannot serve the client at the moment, because it has no contact to a majority.
     const bool isolated = error.is(Code::too_few_nodes) && error.retry_after_ms() > 0;
-    // A node of another cluster has taken the address of a member. If there is a second one, the cluster is gone.
+    // A node of another cluster has taken the address of a member. After a second such refusal the cluster is gone.
     const bool stranger = error.is(Code::wrong_cluster), replaced = stranger && std::exchange(met_stranger, true);
     const bool lost = in_doubt(error), refused = is_transient_refusal(error) || isolated || stranger;
     if (lost || error.is(Code::unreachable) || isolated || stranger) selector_.failed(target, error);
