@@ -24,6 +24,11 @@ constexpr std::size_t kAppliedTermsMax = 16;
 // A fenced replica has no timeouts.
 constexpr Duration kFencedPeriod = std::chrono::hours(1);
 
+Instant leader_confirmed(const GroupContext& shared, const NodeId& node) {
+  const auto found = shared.leaders_confirmed.find(node);
+  return found == shared.leaders_confirmed.end() ? Instant() : found->second;
+}
+
 raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& base, Instant votes_from) {
   return raft::Options{.group = id,
                        .group_epoch = base.group_epoch,
@@ -32,6 +37,7 @@ raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& b
                        .election_timeout = shared.options.election_timeout,
                        .election_spread = shared.options.election_timeout / 2,
                        .lease = shared.options.lease,
+                       .leader_confirmed = [&shared](const NodeId& node) { return leader_confirmed(shared, node); },
                        .votes_from = votes_from,
                        .append_bytes_max = kAppendBytes,
                        .in_flight_max = kAppendsInFlight,
@@ -121,7 +127,8 @@ void Group::stop_at_unknown(const Error& why) {
 }
 
 void Group::step(const raft::Message& message, Instant now) {
-  if (fenced_) return;
+  // A fenced replica only repeats that it has stepped down.
+  if (fenced_ && (message.kind != raft::MessageKind::still_leading || message.term > raft_.term())) return;
   if (message.kind != raft::MessageKind::append_reply) dismiss_removed(message.from);
   raft_.step(message, now);
 }
@@ -284,6 +291,7 @@ bool Group::installed(const Base& base, std::shared_ptr<Instance> instance, cons
 
 void Group::abandon() {
   gone = true;
+  ++context_.leadership_changes;
   context_.idle_tracker.note_change(context_.env.now());
   callers_.fail(Error(Code::not_found, "the replica was removed"));
   writes_.clear();
@@ -303,6 +311,8 @@ void Group::note_unrest(Instant now) {
 }
 
 void Group::note_leadership(Instant now) {
+  const Leadership current{raft_.term(), raft_.leader(), raft_.configuration_index()};
+  if (std::exchange(last_leadership_, current) != current) ++context_.leadership_changes;
   const bool leads = raft_.is_leader(), led = last_role_ == raft::Role::leader;
   if (raft_.role() == raft::Role::pre_candidate && last_role_ == raft::Role::follower) context_.metrics.elections.add();
   last_role_ = raft_.role();

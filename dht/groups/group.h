@@ -119,6 +119,13 @@ class Group final : public std::enable_shared_from_this<Group> {
   std::shared_ptr<Instance> instance_;
   raft::Raft raft_;
   raft::Role last_role_ = raft::Role::follower;
+  struct Leadership {
+    raft::Term term = 0;
+    std::optional<raft::Replica> leader;
+    Index configuration_index = 0;
+    bool operator==(const Leadership&) const = default;
+  };
+  Leadership last_leadership_;
   std::optional<Instant> last_led_;
   bool fenced_ = false, stopped_ = false;
   Instant due_{};

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -125,6 +126,10 @@ class GroupContext {
   bool short_of_disk = false;
   WriteActivity activity;  // in all groups
   IdleTracker idle_tracker;
+  // Rises whenever a replica is removed, or has a new term, leader or configuration.
+  std::uint64_t leadership_changes = 0;
+  // When a heartbeat of the node last showed that it leads all replicas of this node that follow it.
+  std::map<NodeId, Instant> leaders_confirmed;
 };
 
 }  // namespace vnetfs::dht::groups

@@ -141,7 +141,7 @@ class Host::Impl final : public GroupContext {
   ReplicaRequests replica_requests{*this, scheduler, replicas, damaged};
   MemberChanges member_changes{*this, transport};
   Leaderships leaderships{*this, replicas};
-  TermExchange terms{*this, replicas};
+  TermExchange terms{*this, replicas, leaderships};
   OldDiskRecovery old_disk{*this, scheduler, replicas};
   GroupRecovery recovery{*this, instances, replicas, damaged, replica_requests, transport};
 
@@ -355,7 +355,6 @@ Result<net::SendRaftMessagesResponse> Host::Impl::receive(net::RequestContext& c
     if (std::ranges::none_of(response.unknown, same)) response.unknown.push_back(missing);
   };
   RETURN_IF_ERROR(unpack_messages(context.payload, request.messages, take));
-  response.leads = leaderships.reported();
   return response;
 }
 
@@ -378,7 +377,6 @@ bool Host::Impl::deliver(const raft::Message& message) {
 
 void Host::Impl::on_response(const NodeId& node, const net::SendRaftMessagesResponse& response) {
   for (const net::ReplicaId& name : response.unknown) terms.replica_missing(node, name.group, name.generation);
-  leaderships.on_report(node, response.leads);
 }
 
 Task<Result<net::ReadReplicaResponse>> Host::Impl::read_replica(net::ReadReplicaRequest request) {

@@ -9,7 +9,7 @@
 
 namespace vnetfs::dht::groups {
 
-// Nodes report how many groups they lead with their Raft messages. A node without disk space reports kLeadsNoMore
+// Nodes report how many groups they lead with their heartbeats. A node without disk space reports kLeadsNoMore
 // instead, and receives no leadership when others stop.
 class Leaderships {
  public:

@@ -4,6 +4,15 @@
 
 namespace vnetfs::dht::groups {
 
+LeadershipReport TermExchange::leaderships_for(const NodeId& partner) {
+  return {.digest = digests_.digest_for(partner), .count = leaderships_.reported()};
+}
+
+void TermExchange::on_leaderships(const NodeId& from, const LeadershipReport& report) {
+  digests_.compare(from, report.digest);
+  leaderships_.on_report(from, report.count);
+}
+
 std::vector<GroupTerm> TermExchange::newer_terms_for(const NodeId& leader) {
   std::vector<GroupTerm> newer;
   for (const auto& [id, group] : replicas_.all())

@@ -220,6 +220,7 @@ void FailureDetector::send(Link& link, net::Channel& channel) {
   beat.sent = env_.now();
   beat.boot_epoch = channel.peer().boot_epoch;
   net::HeartbeatRequest request{.gossip = message_for(link)};
+  if (piggyback_ && link.partner) request.leaderships = piggyback_->leaderships_for(link.id);
   Status sent = channel.start<net::Heartbeat>(
       beat, request, kResponseIntervals * options_.interval + link.congestion.stall(beat.sent));
   if (!sent.ok()) return link.gossip.rewind();
@@ -276,6 +277,7 @@ Result<net::HeartbeatResponse> FailureDetector::serve(net::RequestContext& conte
   }
   if (!note_heard(link, context.peer->boot_epoch, now))
     return Error(Code::superseded, "heartbeat from before the sender's latest start");
+  if (piggyback_ && request.leaderships) piggyback_->on_leaderships(id, *request.leaderships);
   take_message(link, request.gossip);
   response.gossip = message_for(link);
   liveness_.promise(id, now + options_.lease);

@@ -26,9 +26,11 @@ struct Options {
   Duration election_spread = seconds(1);
   // How long the acknowledgement of a heartbeat is binding; below election_timeout.
   Duration lease = milliseconds(900);
-  // Heartbeats only show that the leader's node is alive. A follower without an append for this time, or up to a
-  // quarter longer, asks whether it still leads, since the message that it stepped down may have been lost.
+  // The message that a leader has stepped down may be lost. So a follower asks whether it still leads when it has had
+  // no append for this time and no confirmation for half of it, or up to a quarter of it later.
   Duration leader_check = seconds(3);
+  // When the node last confirmed that it leads all replicas here that follow it, in their present terms.
+  std::function<Instant(const NodeId&)> leader_confirmed = [](const NodeId&) { return Instant(); };
   // No vote before this time: the node may have made promises before a restart.
   Instant votes_from{};
   std::size_t append_bytes_max = 256 * 1024;

@@ -83,6 +83,8 @@ void Raft::tick(Instant now) {
     leader_.reset();
     if (role_ == Role::follower) campaign_soon(now);
   }
+  // Only an append tells whether the last entries are committed.
+  if (leader_ && commit_ == log_.last_index()) leader_confirmed_ = options_.leader_confirmed(leader_->node);
   if (leader_ && now >= leader_check_at()) ask_leader(*leader_, now);
   if (now < std::max(election_deadline_, last_contact() + election_wait_)) return;
   if (last_leader_ && now < liveness_.promised_until(last_leader_->node)) ask_leader(*last_leader_, now);
@@ -109,9 +111,10 @@ Instant Raft::next_tick(Instant now) const {
   return leader_ ? std::min(next, leader_check_at()) : next;
 }
 
-// Aligned for all groups of a node, so that the requests of idle groups and their replies share a few messages.
+// Aligned for all groups of a node, so that their requests and the replies share a few messages.
 Instant Raft::leader_check_at() const {
-  Instant due = std::max(leader_contact_ + options_.leader_check, leader_asked_ + options_.election_timeout);
+  Instant due = std::max({leader_contact_ + options_.leader_check, leader_confirmed_ + options_.leader_check / 2,
+                          leader_asked_ + options_.election_timeout});
   return rounded_up(due, options_.leader_check / 4);
 }
 

@@ -185,7 +185,7 @@ class Raft {
   };
   // Nodes whose appends were acknowledged, with the latest term, until they are known to be in a newer one.
   std::map<NodeId, Followed> followed_;
-  Instant leader_asked_{};
+  Instant leader_confirmed_{}, leader_asked_{};
   Instant election_deadline_{};
   Duration election_wait_{};  // timeout of this round, with its random part
   std::map<Replica, bool> votes_;

@@ -81,11 +81,12 @@ void Raft::send_append(const Replica& to, Progress& progress, bool even_empty) {
   send_now_.push_back(std::move(append));
 }
 
-// Either the member does not know the commit index, or it has not acknowledged an append in this term and its current
-// boot epoch, so that its acknowledgements of heartbeats do not count for the lease.
+// For a member without appends in flight. It does not know the commit index; or its acknowledgement of a snapshot is
+// missing; or it has not acknowledged an append in this term and its current boot epoch, so that its acknowledgements
+// of heartbeats do not count for the lease.
 bool Raft::needs_append(const Replica& member, const Progress& progress) const {
-  bool uninformed = progress.commit_sent < std::min(commit_, progress.match);
-  return uninformed || progress.boot_epoch == 0 || progress.boot_epoch != liveness_.boot_epoch(member.node);
+  if (progress.commit_sent < std::min(commit_, progress.match) || progress.match + 1 < progress.next) return true;
+  return progress.boot_epoch == 0 || progress.boot_epoch != liveness_.boot_epoch(member.node);
 }
 
 // Called by tick(). Repeats appends that were not answered in time. Idle followers that are up to date receive nothing.

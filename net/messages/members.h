@@ -10,6 +10,7 @@
 #include "base/id.h"
 #include "base/network.h"
 #include "net/messages/bootstrap.h"
+#include "net/messages/leaderships.h"
 #include "net/messages/levels.h"
 #include "net/messages/location.h"
 #include "net/messages/message_row.h"
@@ -50,14 +51,6 @@ struct Member {
                 kExtensions)
 };
 
-// The sender has advanced to this term in a Raft group.
-struct GroupTerm {
-  std::uint32_t group = 0;
-  std::uint32_t group_epoch = 0;
-  std::uint64_t term = 0;
-  VORTEX_FIELDS(group, group_epoch, term)
-};
-
 // The content of heartbeats in both directions: a sign of life and changes in the sender's member directory.
 struct GossipMessage {
   std::uint32_t position = 0;  // position in the sender's list of changes, after these changes
@@ -73,7 +66,8 @@ struct GossipMessage {
 // The response is an acknowledgement: a promise not to vote against the sender.
 struct HeartbeatRequest {
   GossipMessage gossip;
-  VORTEX_FIELDS(gossip)
+  std::optional<LeadershipReport> leaderships;  // if the two nodes share groups
+  VORTEX_FIELDS(gossip, leaderships)
 };
 struct HeartbeatResponse {
   GossipMessage gossip;

@@ -26,10 +26,7 @@ struct SendRaftMessagesRequest {
 struct SendRaftMessagesResponse {
   // Replicas that do not exist on this node: never created, removed, or lost.
   std::vector<ReplicaId> unknown;
-  // The number of groups that the responding node leads, or the greatest number if its disk is full.
-  // One less than that: it has a broken link.
-  std::uint32_t leads = 0;
-  VORTEX_FIELDS(unknown, leads)
+  VORTEX_FIELDS(unknown)
 };
 
 // Creates an empty replica, which the group will add. `configuration` is committed, at `index` in the log.

@@ -1,6 +1,7 @@
 // Raft groups on real logs and connections, under all faults of a minority of machines, including the loss of a disk,
-// and power cuts of all machines at once.
+// and power cuts of all machines at once. Idle groups, whose last messages are lost.
 #include "base/log.h"
+#include "dht/groups/group_recovery.h"
 #include "tests/scenarios/raft_node.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/scenario.h"
@@ -220,6 +221,84 @@ void vortex_raft_groups(Run& run) {
   run.measure("disks hurt", hurt);
 }
 
+std::uint64_t raft_messages(World& world) {
+  std::uint64_t sent = 0;
+  for (std::size_t number = 1; number <= world.machines(); ++number)
+    sent += world.machine(number).env().metrics().counter("vortex_raft_messages_sent_total", "").value();
+  return sent;
+}
+
+bool falls_silent(World& world) {
+  for (int tries = 0; tries < 6; ++tries) {
+    const std::uint64_t before = raft_messages(world);
+    world.run_for(seconds(10));
+    if (raft_messages(world) == before) return true;
+  }
+  return false;
+}
+
+// Loses the Raft messages that the node sends while `action` runs and a moment after it. Its heartbeats arrive.
+void lose_messages_of(World& world, GroupSetup& shared, std::size_t number, const std::function<void()>& action) {
+  shared.muted = number;
+  action();
+  world.run_for(milliseconds(100));
+  shared.muted = 0;
+}
+
+// The leader ceases for good, as when its node alone learns of a recovery. Its followers hear no word of it.
+void fence_leader_unnoticed(Run& run, World& world, GroupSetup& shared, GroupId group) {
+  const std::optional<GroupView> before = leader_of(world, shared, group);
+  if (!run.expect(before.has_value(), FailureKind::liveness, "an idle group has no leader")) return;
+  std::size_t number = 1;
+  while (shared.id(number) != before->self.node) ++number;
+  auto fence = [](Env&, dht::groups::Host& host, GroupId id) {
+    return host.recovery().learn({net::Recovery{.partition = id, .epoch = 1}});
+  };
+  Machine& machine = world.machine(number);
+  lose_messages_of(world, shared, number,
+                   [&] { CHECK(world.run(machine, fence, *node_on(world, number)->host(), group).ok()); });
+  const bool replaced = world.run_until([&] { return leader_of(world, shared, group).has_value(); }, seconds(5));
+  run.expect(replaced, FailureKind::liveness, "followers keep a leader that has ceased" + describe(world, shared));
+}
+
+void idle_groups(Run& run) {
+  WorldOptions options;
+  options.clock_ratio_max = 1.25;
+  options.log_level = LogLevel::error;
+  GroupSetup shared;
+  World& world = run.make_world(options);
+  Dice dice = world.dice("idle-groups");
+  StopMachines stopped{world};
+  shared.use(world);
+  shared.nodes = dice.between(3, 5);
+  shared.clients = shared.managed = true;
+  constexpr GroupId kGroups = 12;
+  for (GroupId group = 1; group <= kGroups; ++group) (void)shared.model(group);
+  for (std::size_t number = 1; number <= shared.nodes; ++number) start_group_node(world.add_machine(), shared, number);
+  if (!run.expect(world.run_until([&] { return sound(world, shared); }, seconds(60)), FailureKind::liveness,
+                  "the groups did not spread over the machines" + describe(world, shared)))
+    return;
+  for (int round = 0; round < 4; ++round) {
+    shared.quiet = false;
+    const std::size_t number = dice.between(1, shared.nodes);
+    Machine& machine = world.machine(number);
+    const bool restarts = dice.one_in(3);
+    if (restarts) machine.kill();
+    world.run_for(milliseconds(dice.between(200, 3000)));
+    if (restarts) machine.start();
+    lose_messages_of(world, shared, number, [&shared] { shared.quiet = true; });
+    if (!run.expect(falls_silent(world), FailureKind::liveness, "idle groups keep sending messages") ||
+        !run.expect(whole(world, shared), FailureKind::liveness,
+                    "an idle replica lacks what was acknowledged" + describe(world, shared)))
+      return;
+  }
+  check_everything(run, world, shared);
+  fence_leader_unnoticed(run, world, shared, static_cast<GroupId>(dice.between(1, kGroups)));
+}
+
+const Registration idle_groups_registration("idle-groups",
+                                            "idle groups send nothing, and yet make up for their last lost messages",
+                                            idle_groups);
 const Registration raft_groups_registration("raft-groups",
                                             "acknowledged commands survive any faults of a minority of machines",
                                             vortex_raft_groups);

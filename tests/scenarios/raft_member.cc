@@ -53,7 +53,9 @@ Task<Status> RaftMember::open_host(dht::groups::StateMachineFactory& machines) {
     options.wal.live_segments_max = cluster_.short_log;
   }
   options.disk_nearly_full = [this] { return cluster_.disks_nearly_full; };
-  auto address_of = [this](const NodeId& node) { return cluster_.address_of(node); };
+  auto address_of = [this](const NodeId& node) {
+    return cluster_.muted == number_ ? std::nullopt : cluster_.address_of(node);
+  };
   CO_ASSIGN_OR_RETURN(host_, co_await dht::groups::Host::open(env_, options, machines, failure_detector_.liveness(),
                                                               end_.dispatcher, end_.peers, address_of));
   co_return Status();

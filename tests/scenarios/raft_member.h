@@ -19,6 +19,7 @@ struct RaftCluster : FixedCluster {
   // If not 0, the log has this many small segments, so that groups advance only when they are asked to.
   std::size_t short_log = 0;
   bool disks_nearly_full = false;
+  std::size_t muted = 0;  // the number of a node whose Raft messages are lost, except within a stream of appends
   // Every node has a manager, which replaces nodes that do not respond for `rereplicate_after`.
   bool managed = false;
   Duration unavailable_after = seconds(3), rereplicate_after = seconds(20);

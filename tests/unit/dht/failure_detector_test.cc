@@ -14,6 +14,8 @@ namespace {
 // Reports new terms in many groups at once, and counts the reports of others.
 class ManyGroups final : public HeartbeatPiggyback {
  public:
+  LeadershipReport leaderships_for(const NodeId&) override { return {}; }
+  void on_leaderships(const NodeId&, const LeadershipReport&) override {}
   std::vector<GroupTerm> newer_terms_for(const NodeId&) override {
     std::vector<GroupTerm> moved(count);
     for (std::size_t i = 0; i < count; ++i) moved[i].group = static_cast<raft::GroupId>(i);

@@ -60,7 +60,8 @@ Task<Status> hear_newer_terms(Env& env) {
   CO_RETURN_IF_ERROR(co_await rig.open());
   rig.start();
   CO_RETURN_IF_ERROR(co_await rig.create(kLedGroup));
-  TermExchange terms(rig, rig.replicas);
+  Leaderships leaderships(rig, rig.replicas);
+  TermExchange terms(rig, rig.replicas, leaderships);
   std::vector<GroupTerm> newer(1);
   newer.front().group = kLedGroup;
   newer.front().group_epoch = 1;

@@ -273,6 +273,34 @@ TEST_CASE("idle groups check their leaders, at a few common points in time") {
   EXPECT(moments.size() <= 5);
 }
 
+TEST_CASE("a follower does not ask a leader that heartbeats confirm, unless its last entries are undecided") {
+  for (const Index commit : {kLast, kLast - 1}) {
+    AllHeard heartbeats;
+    sim::Dice dice(1, "raft");
+    const Instant ceases = heartbeats.now + seconds(20);
+    Options options = options_of(kMiB);
+    options.leader_confirmed = [&](const NodeId&) { return std::min(heartbeats.now, ceases); };
+    Raft follower(options, long_log(), heartbeats, dice, heartbeats.now);
+    const Message append{.from = replica(2),
+                         .to = options.self,
+                         .boot_epoch = 1,
+                         .kind = MessageKind::append,
+                         .term = 2,
+                         .index = kLast,
+                         .log_term = 1,
+                         .commit = commit};
+    follower.step(append, heartbeats.now);
+    const Instant due = commit == kLast ? ceases + options.leader_check / 2 : heartbeats.now + options.leader_check;
+    const Instant latest = due + options.leader_check / 4;
+    while (follower.take_ready().send_now.empty() && heartbeats.now <= latest) {
+      heartbeats.now = follower.next_tick(heartbeats.now);
+      follower.tick(heartbeats.now);
+    }
+    EXPECT(heartbeats.now >= due);
+    EXPECT(heartbeats.now <= latest);
+  }
+}
+
 TEST_CASE("a leader knows whether it has a majority without a certain node") {
   LeaderRig rig;
   for (int i = 0; i < 10; ++i) rig.pass(milliseconds(100));
