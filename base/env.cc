@@ -14,4 +14,13 @@ Task<Status> sleep_until(Env& env, Instant at) {
 
 Task<Status> sleep_for(Env& env, Duration duration) { return sleep_until(env, env.now() + duration); }
 
+Task<Status> routine_pause(Env& env, Duration period, Duration step_at_rest) {
+  WaitPoint wait_point(env.loop());
+  RoutineTimer timer(env.clock(), env.loop().rest(), [&wait_point] { wait_point.wake(); });
+  const Instant at = env.now() + period;
+  timer.set(at, env.loop().rest().tick_from(at, step_at_rest));
+  const bool woken = co_await wait_point.wait();
+  co_return woken ? Status() : Status(Code::cancelled);
+}
+
 }  // namespace vnetfs

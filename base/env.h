@@ -38,10 +38,15 @@ class Env {
   virtual void fail_stop(std::string_view reason) = 0;
 
   Instant now() { return clock().now(); }
+  // See rest.h. Call stay_awake() when there is work, or something is amiss.
+  bool resting() { return now() >= loop().rest().begins(); }
+  void stay_awake(Duration time = kRestAfter) { loop().rest().not_before(now() + time); }
 };
 
-// Both return `cancelled` as soon as the task is cancelled.
+// All return `cancelled` as soon as the task is cancelled.
 Task<Status> sleep_until(Env& env, Instant at);
 Task<Status> sleep_for(Env& env, Duration duration);
+// Between the rounds of a periodic task. While the loop rests, the pause lasts until a multiple of `step_at_rest`.
+Task<Status> routine_pause(Env& env, Duration period, Duration step_at_rest = kRestTick);
 
 }  // namespace vnetfs

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/asio.h"
+#include "base/rest.h"
 #include "base/task.h"
 
 namespace vnetfs {
@@ -23,6 +24,7 @@ class Loop {
   Loop& operator=(const Loop&) = delete;
 
   asio::io_context& context() { return context_; }
+  Rest& rest() { return rest_; }
 
   // The number of suspended coroutines. Zero after everything was stopped.
   std::size_t suspended() const { return suspended_; }
@@ -34,6 +36,7 @@ class Loop {
   friend class LoopScheduler;
   friend class WaitPoint;
   asio::io_context& context_;
+  Rest rest_;
   std::size_t suspended_ = 0;
   LoopScheduler* scheduler_ = nullptr;
   std::shared_ptr<LoopWork> work_;

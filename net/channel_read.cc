@@ -31,6 +31,13 @@ constexpr std::array kDiagnosticMethods = {Echo::kInfo.number,
                                            ReviewLostChunks::kInfo.number,
                                            ReleaseLostFiles::kInfo.number};
 
+// Whether the request ends the rest of a node. Other requests of members are routine, or lead to a commit.
+bool is_work(const MethodInfo& method, Role caller, LoopPayer payer) {
+  if (caller == Role::member) return payer != 0 || method.priority == Priority::bulk;
+  // Idle clients keep asking for the members.
+  return method.number != ListMembers::kInfo.number;
+}
+
 Task<void> respond_if_refused(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Status> scheduled) {
   const Status ran = co_await std::move(scheduled);
   if (!ran.ok() && channel.finish(id)) channel.answer(method, id, ran.error());
@@ -200,6 +207,7 @@ Status Channel::handle_request(Frame& frame) {
   RequestContext context(this, &peer_, deadline, header.request_id, std::move(frame.payload));
   // The time of a bulk request follows its bytes, which other limits share.
   const LoopPayer payer = peer_.role == Role::member && method.priority == Priority::normal ? header.payer : 0;
+  if (is_work(method, peer_.role, payer)) env_.loop().rest().not_before(batch_at_ + kRestAfter);
   RemoteStep step(env_.loop(), payer);
   Status served = handler->serve(*this, std::move(context), frame.body);
   const Duration pause = step.end(method.idempotent ? RemoteStep::Effect::reads : RemoteStep::Effect::commits);

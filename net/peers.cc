@@ -368,7 +368,7 @@ void Peers::close_if_idle(const Target& to) {
 
 Task<void> Peers::clean_up() {
   while (true) {
-    Status slept = co_await sleep_for(env_, std::min(kCleanupPeriod, idle_close_ / 2));
+    Status slept = co_await routine_pause(env_, std::min(kCleanupPeriod, idle_close_ / 2));
     if (!slept.ok()) break;
     Instant now = env_.now();
     for (auto& [key, peer] : peers_)

@@ -432,6 +432,7 @@ Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::s
 }
 Task<Result<net::EncodedChunk>> Node::encode_chunk(std::string key, net::EncodeChunkRequest request, Buffer stored,
                                                    Duration timeout) {
+  parts_->env.stay_awake();
   const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
   auto rights = client ? client->rights : nullptr;
   if (!client) {
@@ -447,6 +448,7 @@ Task<Result<net::EncodedChunk>> Node::encode_chunk(std::string key, net::EncodeC
 }
 Task<Result<net::PutChunkResponse>> Node::put_chunk(std::string key, net::PutChunkRequest request, Buffer stored,
                                                     Duration timeout) {
+  parts_->env.stay_awake();
   const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
   if (!client) co_return Code::unreachable;
   if (!client->tenant().empty()) {
@@ -461,6 +463,7 @@ Task<Result<net::PutChunkResponse>> Node::put_chunk(std::string key, net::PutChu
 }
 Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::ReadChunkRequest request,
                                                           Duration timeout) {
+  parts_->env.stay_awake();
   // Revoking a key closes its connections.
   const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
   if (!client) co_return Code::unreachable;

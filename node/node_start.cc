@@ -70,6 +70,7 @@ Task<Status> Node::Parts::begin() {
     providing.spawn(clock->watch(report_offset, status->problems_of("clock")));
     providing.spawn(checks->run());
     start_jobs();
+    env.loop().rest().allow(env.now());
   });
   if (bootstrap) bootstrap->admit_peers();
   maintain_machine_keys();

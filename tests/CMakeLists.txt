@@ -165,7 +165,7 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
     # One measures the allocator, and the others preload a library: the sanitizer replaces the first and refuses the second.
     list(REMOVE_ITEM smoke_tests memory_test kill_points_test webhdfs_retry_test)
     list(REMOVE_ITEM smoke_tests guides_test)  # runs several clusters at once
-    list(REMOVE_ITEM smoke_tests system_calls_test compare_test)  # measure the release programs
+    list(REMOVE_ITEM smoke_tests system_calls_test compare_test rest_test)  # measure the release programs
   else()
     add_library(end_at_point MODULE kill/end_at_point.cc)
     set(kill_points_test_arguments $<TARGET_FILE:end_at_point>)

@@ -17,10 +17,10 @@ namespace {
 constexpr Duration kBlocksKept = seconds(10);
 
 Task<void> keep_memory_small(Env& env) {
-  Status slept = co_await sleep_for(env, kBlocksKept);
+  Status slept = co_await routine_pause(env, kBlocksKept);
   while (slept.ok()) {
     free_unused_blocks();
-    slept = co_await sleep_for(env, kBlocksKept);
+    slept = co_await routine_pause(env, kBlocksKept);
   }
 }
 

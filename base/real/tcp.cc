@@ -42,7 +42,7 @@ constexpr std::size_t kPiecesPerWrite = 64;
 constexpr std::size_t kStreamBytesPerTurn = 1 << 20;
 
 // The rest of the pieces.
-struct Rest {
+struct Unsent {
   std::span<const ByteView> pieces;
   std::size_t offset = 0;  // into the first
 
@@ -57,7 +57,7 @@ struct Rest {
 };
 
 // Bytes sent, or a negative errno.
-ssize_t send_some(int socket, const Rest& rest) {
+ssize_t send_some(int socket, const Unsent& rest) {
   std::array<iovec, kPiecesPerWrite> vectors;
   std::size_t count = std::min(rest.pieces.size(), kPiecesPerWrite);
   for (std::size_t i = 0; i < count; ++i) {
@@ -137,7 +137,7 @@ class TcpConnection final : public Connection {
     auto state = co_await asio::this_coro::cancellation_state;
     if (state.cancelled() != asio::cancellation_type::none) co_return Code::cancelled;
     CHECK(!writing_.running());
-    Rest rest{pieces};
+    Unsent rest{pieces};
     rest.advance(0);  // skips empty pieces
     while (!rest.pieces.empty()) {
       if (closed_) co_return Code::closed;
@@ -168,7 +168,7 @@ class TcpConnection final : public Connection {
   std::size_t write_now(std::span<const ByteView> pieces) override {
     CHECK(!writing_.running());
     if (closed_) return 0;
-    Rest rest{pieces};
+    Unsent rest{pieces};
     ssize_t sent = send_some(socket_.native_handle(), rest);
     const std::size_t bytes = sent < 0 ? 0 : static_cast<std::size_t>(sent);
     written_ += bytes;

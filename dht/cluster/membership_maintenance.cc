@@ -40,7 +40,7 @@ Task<void> Membership::maintain() {
   Instant ask_at = env_.now() + ask_pause;
   while (true) {
     if (!contacted_member_) co_await contact_members();
-    Status slept = co_await sleep_for(env_, kMembershipTick);
+    Status slept = co_await routine_pause(env_, kMembershipTick);
     if (!slept.ok()) co_return;
     absences_.mark_lost(directory_);
     // The member asked first may itself have started recently.

@@ -301,6 +301,8 @@ void Group::schedule_next(Instant now) {
   due_ = fenced_ ? now + kFencedPeriod : raft_.next_tick(now);
   if (!callers_.empty()) due_ = std::min(due_, now + kWaitersPeriod);
   if (auto retry = writes_.retry_at()) due_ = std::min(due_, std::max(*retry, now + kTimerStep));
+  if (!(fenced_ || raft_.settled()) || !callers_.empty() || writes_.retry_at())
+    context_.env.loop().rest().not_before(now + kRestAfter);
 }
 
 // A new leader appends an entry, and so does a change of the members.
@@ -312,6 +314,7 @@ void Group::note_unrest(Instant now) {
 
 void Group::note_leadership(Instant now) {
   const Leadership current{raft_.term(), raft_.leader(), raft_.configuration_index()};
+  if (last_leadership_.leader) last_led_ = now;
   if (std::exchange(last_leadership_, current) != current) ++context_.leadership_changes;
   const bool leads = raft_.is_leader(), led = last_role_ == raft::Role::leader;
   if (raft_.role() == raft::Role::pre_candidate && last_role_ == raft::Role::follower) context_.metrics.elections.add();

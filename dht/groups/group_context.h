@@ -125,7 +125,7 @@ class GroupContext {
   // The disk is nearly full: checkpoints are written sooner, so that the log takes up less of it.
   bool short_of_disk = false;
   WriteActivity activity;  // in all groups
-  IdleTracker idle_tracker;
+  IdleTracker idle_tracker{env.loop().rest()};
   // Rises whenever a replica is removed, or has a new term, leader or configuration.
   std::uint64_t leadership_changes = 0;
   // When a heartbeat of the node last showed that it leads all replicas of this node that follow it.

@@ -19,7 +19,7 @@ constexpr Duration kAloneFor = seconds(10);
 
 Task<void> GroupManager::run() {
   while (true) {
-    Status slept = co_await sleep_for(env_, options_.period);
+    Status slept = co_await routine_pause(env_, options_.period);
     if (!slept.ok()) break;
     if (options_.cut_off) cut_off_ = options_.cut_off();
     host_.avoid_leaderships(!cut_off_.empty());

@@ -10,7 +10,7 @@ void GroupScheduler::schedule(Group& group) {
 
 void GroupScheduler::stop() {
   started_ = false;
-  if (alarm_ != kNoTimer) env_.clock().cancel(std::exchange(alarm_, kNoTimer));
+  alarm_.cancel();
 }
 
 void GroupScheduler::run_round(Instant now) {
@@ -36,16 +36,10 @@ void GroupScheduler::set_timer(Group& group) {
 void GroupScheduler::set_alarm() {
   if (!started_ || timers_.empty()) return;
   Instant at = timers_.begin()->first.first;
-  if (alarm_ != kNoTimer) {
-    if (alarm_at_ <= at) return;
-    env_.clock().cancel(alarm_);
-  }
-  alarm_at_ = at;
-  alarm_ = env_.clock().call_at(at, [this] { on_alarm(); });
+  if (!alarm_.expires_by(at)) alarm_.set(at);
 }
 
 void GroupScheduler::on_alarm() {
-  alarm_ = kNoTimer;
   Instant now = env_.now();
   while (!timers_.empty() && timers_.begin()->first.first <= now) {
     auto group = timers_.begin()->second.lock();

@@ -12,11 +12,10 @@
 namespace vnetfs::dht::groups {
 
 // A group works in the next round after schedule(), or when its timer expires. The timers of all groups share one timer
-// of the clock.
+// of the clock, which is a routine timer: a node rests only while its groups have nothing to do but watch heartbeats.
 class GroupScheduler {
  public:
   explicit GroupScheduler(Env& env) : env_(env), wake_(env.loop()) {}
-  ~GroupScheduler() { CHECK(alarm_ == kNoTimer); }
   GroupScheduler(const GroupScheduler&) = delete;
   GroupScheduler& operator=(const GroupScheduler&) = delete;
 
@@ -53,8 +52,8 @@ class GroupScheduler {
   std::vector<std::weak_ptr<Group>> scheduled_;
   WaitPoint wake_;
   std::map<std::pair<Instant, GroupId>, std::weak_ptr<Group>> timers_;
-  TimerId alarm_ = kNoTimer;  // for the first of the timers, or an earlier time
-  Instant alarm_at_{};
+  // For the first of the timers, or an earlier time.
+  RoutineTimer alarm_{env_.clock(), env_.loop().rest(), [this] { on_alarm(); }};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -234,7 +234,7 @@ Task<void> Host::Impl::run_housekeeping() {
   for (Instant looked_at{};;) {
     const Duration period = log->congested() ? kCongestedPeriod : kHousekeepingPeriod;
     const wal::Lsn log_end = log->end();
-    Status slept = co_await sleep_for(env, period);
+    Status slept = co_await routine_pause(env, period);
     if (!slept.ok()) break;
     if (log->end() == log_end) log->confirm();
     snapshot_sender.check(env.now());
@@ -259,7 +259,7 @@ Task<void> Host::Impl::run_housekeeping() {
 
 Task<void> Host::Impl::keep_marks() {
   while (true) {
-    Status slept = co_await sleep_for(env, kMarksPeriod);
+    Status slept = co_await routine_pause(env, kMarksPeriod);
     if (!slept.ok()) break;
     Status saved = co_await starts.save_marks();
     if (!saved.ok() && !saved.is(Code::cancelled))

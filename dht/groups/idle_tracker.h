@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "base/time.h"
+#include "base/rest.h"
 
 namespace vnetfs::dht::groups {
 
@@ -13,8 +13,10 @@ class IdleTracker {
  public:
   static constexpr Duration kIdleAfter = seconds(5), kIdlePeriod = seconds(2);
 
+  explicit IdleTracker(Rest& rest) : rest_(rest) {}
   // A group or a member has changed.
   void note_change(Instant now) {
+    rest_.not_before(now + kRestAfter);
     if (std::exchange(idle_from_, now + kIdleAfter) <= now && on_resume) on_resume();
   }
   // The time before which a task that has checked the groups at `checked_at` need not do so again.
@@ -26,6 +28,7 @@ class IdleTracker {
   std::function<void()> on_resume;
 
  private:
+  Rest& rest_;
   Instant idle_from_{};
 };
 

@@ -23,7 +23,8 @@ std::uint64_t hash_of(const Group& group, const raft::Replica& follower) {
 std::uint64_t LeadershipDigests::digest_for(const NodeId& follower) { return shared_with(follower).led; }
 
 void LeadershipDigests::compare(const NodeId& leader, std::uint64_t digest) {
-  if (digest != 0 && digest == shared_with(leader).followed) context_.leaders_confirmed[leader] = context_.env.now();
+  if (digest != shared_with(leader).followed) return context_.env.stay_awake();
+  if (digest != 0) context_.leaders_confirmed[leader] = context_.env.now();
 }
 
 LeadershipDigests::Digests LeadershipDigests::shared_with(const NodeId& node) {

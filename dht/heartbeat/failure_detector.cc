@@ -24,6 +24,8 @@ constexpr int kUrgentShare = 4;
 // Random members serve the spread of gossip, and the second neighbours on the ring are a reserve in case the first ones
 // die together. Without changes to send, neither needs frequent heartbeats.
 constexpr int kRelaxedPeriods = 3;
+// At rest, partners get their heartbeats together, and this share of the period later. Leases still do not lapse.
+constexpr int kLongerAtRestShare = 3;
 constexpr Duration kVerdictsSpread = seconds(5);
 // Connections that were made for heartbeats and are not needed any more are closed after this idle time.
 constexpr Duration kCloseIdleAfter = seconds(5);
@@ -102,6 +104,7 @@ void FailureDetector::connection_down(const NodeId& id) {
   auto found = links_.find(id);
   if (found == links_.end() || stopped_) return;
   Link& link = *found->second;
+  if (link.partner && !peers_.connected(id, net::Purpose::control)) env_.stay_awake();
   link.monitor.connection_lost();
   link.gossip.rewind();
   // Reconnect at once; the monitor requests probes meanwhile.
@@ -143,13 +146,14 @@ void FailureDetector::tick() {
   Instant now = env_.now();
   if (now - timer_at_ > options_.interval / kLateShare) {
     late_.add();
+    env_.stay_awake();
     for (auto& [id, link] : links_) link->monitor.delayed(now, now - timer_at_, times_of(*link));
   }
   refute();
   if (selection_.due(now)) choose_links(now);
   bool urgent_gossip = std::exchange(urgent_gossip_, false);
   retry_dead(now);
-  Instant next = next_retry_;
+  Instant next = env_.resting() ? env_.loop().rest().tick_from(next_retry_) : next_retry_;
   if (selection_.outdated()) next = std::min(next, now + options_.interval / 4);
   for (Link* link : active_) next = std::min(next, serve_link(*link, urgent_gossip, now));
   arm(std::max(next, now + std::min(options_.interval, options_.lease / 3) / 12));
@@ -170,6 +174,8 @@ Instant FailureDetector::serve_link(Link& link, bool urgent_gossip, Instant now)
 // Partners need acknowledgements in both directions.
 Instant FailureDetector::due_at(const Link& link) const {
   Duration period = period_of(link);
+  if (link.partner && env_.resting())
+    return env_.loop().rest().tick_from(link.last_beat + Duration(1), period + period / kLongerAtRestShare);
   Instant due = link.next_beat;
   // Changes may have been added since.
   if (link.last_beat != Instant()) due = std::min(due, link.last_beat + period);
@@ -181,6 +187,8 @@ void FailureDetector::beat(Link& link, Instant now) {
   Duration period = period_of(link);
   link.next_beat += period;
   if (link.next_beat <= now) link.next_beat = now + period;
+  // The groups must be awake before their election timeout.
+  if (link.partner && liveness_.acknowledged(link.id) < link.last_beat) env_.stay_awake();
   link.last_beat = now;
   if (net::Channel* channel = peers_.connected(link.id, net::Purpose::control)) return send(link, *channel);
   if (link.connecting || env_.now() < link.connect_after) return;
@@ -292,6 +300,7 @@ bool FailureDetector::note_heard(Link& link, std::uint64_t boot_epoch, Instant n
   isolation_.contacted(link.id, now);
   if (before != 0 && boot_epoch != before) {
     link.gossip.reset();
+    env_.stay_awake();
     if (on_lease_in_doubt_) on_lease_in_doubt_(link.id);
   }
   return true;

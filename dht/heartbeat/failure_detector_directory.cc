@@ -14,6 +14,7 @@ constexpr Duration kDiffersLong = seconds(30);
 void FailureDetector::changed(const Member& now, const MemberChange& change) {
   if (now.id == options_.self && now.health != Health::alive) refute_ = true;
   last_change_ = env_.now();
+  env_.stay_awake();
   if (change.returned) isolation_.member_returned(now.id, env_.now());
   auto link = links_.find(now.id);
   // Silence in the previous incarnation does not count.

@@ -380,7 +380,7 @@ Task<void> LeaseServer::unmark(PartitionNumber partition, std::uint64_t number) 
 
 Task<void> LeaseServer::run() {
   while (true) {
-    Status slept = co_await sleep_for(env_, kSweepPeriod);
+    Status slept = co_await routine_pause(env_, kSweepPeriod);
     if (!slept.ok()) co_return;
     leases_ = 0;
     for (const auto& [partition, entry] : leaderships_) sweep(partition);

@@ -117,7 +117,7 @@ Task<Status> ReadLeases::recall(net::RecallLeasesRequest request) {
 
 Task<void> ReadLeases::run() {
   while (true) {
-    Status slept = co_await sleep_for(env_, kRenewPeriod);
+    Status slept = co_await routine_pause(env_, kRenewPeriod);
     if (!slept.ok()) co_return;
     const Instant now = env_.now();
     const std::vector<Id> used = leases_.used_since(now - kLeaseUnused, now);

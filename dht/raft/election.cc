@@ -42,11 +42,6 @@ Instant Raft::last_contact() const {
   return std::max(leader_contact_, liveness_.heard(leader_->node));
 }
 
-bool Raft::hears_leader(Instant now) const {
-  if (role_ == Role::leader) return true;
-  return leader_ && now < last_contact() + options_.election_timeout;
-}
-
 void Raft::become_follower(Term term, std::optional<Replica> leader, Instant now) {
   if (term > hard_.term) {
     hard_.term = term;
@@ -152,7 +147,8 @@ void Raft::on_vote_request(const Message& message, Instant now) {
   };
   if (message.term < hard_.term) return answer(true);
   // Votes are refused while the leader is alive, so that an isolated or removed replica cannot disturb the group.
-  bool undisturbed = !message.leadership_transfer && hears_leader(now) && leader_ != message.from;
+  const bool hears_leader = role_ == Role::leader || (leader_ && now < last_contact() + options_.election_timeout);
+  bool undisturbed = !message.leadership_transfer && hears_leader && leader_ != message.from;
   if (undisturbed || !may_vote(message.from, message.leadership_transfer, now)) return answer(true);
   // An impaired node gets its turn when this replica has tried in vain: it may have the only log that can win.
   const bool passed_over = options_.impaired(message.from.node) && may_campaign() && rounds_ <= kQuickRounds;

@@ -111,6 +111,13 @@ Instant Raft::next_tick(Instant now) const {
   return leader_ ? std::min(next, leader_check_at()) : next;
 }
 
+bool Raft::settled() const {
+  if (!leader_ || commit_ < log_.last_index() || transfer_target_) return false;
+  return std::ranges::all_of(progress_, [this](const auto& member) {
+    return member.second.in_flight.empty() && !needs_append(member.first, member.second);
+  });
+}
+
 // Aligned for all groups of a node, so that their requests and the replies share a few messages.
 Instant Raft::leader_check_at() const {
   Instant due = std::max({leader_contact_ + options_.leader_check, leader_confirmed_ + options_.leader_check / 2,

@@ -100,6 +100,8 @@ class Raft {
   const Configuration& configuration_at(Index index) const;
   // As leader: the last index that a member has acknowledged; none for other replicas.
   std::optional<Index> match_of(const Replica& replica) const;
+  // tick() has nothing to do as long as heartbeats are acknowledged and confirm the leader.
+  bool settled() const;
   bool transferring() const { return transfer_target_.has_value(); }
   // Does it lead, and has a majority acknowledged that since this time, not counting a replica on `node`?
   bool leads_without(const NodeId& node, Instant since, Instant now) const;
@@ -117,7 +119,6 @@ class Raft {
   void on_vote_reply(const Message& message, Instant now);
   bool may_vote(const Replica& candidate, bool leadership_transfer, Instant now) const;
   bool log_is_as_good(const Message& message) const;
-  bool hears_leader(Instant now) const;
   Instant last_contact() const;
   Instant leader_check_at() const;
   void ask_leader(const Replica& leader, Instant now);

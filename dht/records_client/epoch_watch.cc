@@ -76,7 +76,7 @@ Task<bool> EpochWatch::leads_pending() const {
 
 Task<void> EpochWatch::run() {
   while (true) {
-    Status slept = co_await sleep_for(env_, kEpochsPeriod);
+    Status slept = co_await routine_pause(env_, kEpochsPeriod);
     if (!slept.ok()) co_return;
     // A pause that began in a snapshot from another replica was reported before that state was in use.
     end_pauses(host_.led());

@@ -30,7 +30,7 @@ void TransactionResolver::find_unfinished(PartitionNumber partition, std::set<Un
 
 Task<void> TransactionResolver::run() {
   while (true) {
-    Status slept = co_await sleep_for(env_, kResolvePeriod);
+    Status slept = co_await routine_pause(env_, kResolvePeriod);
     if (!slept.ok()) co_return;
     std::set<Unfinished> found;
     for (groups::GroupId group : host_.groups()) find_unfinished(group, found);

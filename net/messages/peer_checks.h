@@ -52,7 +52,10 @@ struct ResourceUse {
 };
 
 // The response returns the payload of the request.
-struct CheckPeerRequest : Empty {};
+struct CheckPeerRequest {
+  bool working = false;  // the caller has work or a doubt of its own, so the receiver must not rest
+  VORTEX_FIELDS(working)
+};
 struct CheckPeerResponse {
   std::uint64_t disk_us = 0;                 // what a call to its slowest disk takes now; 0: not known yet
   std::optional<Impairment> fault;           // why it cannot use a disk

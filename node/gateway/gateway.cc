@@ -42,7 +42,7 @@ Task<void> report_memory(Env& env, Metrics& metrics, const SharedLimit& memory, 
       shown_until = Instant::max();
       report({});
     }
-    slept = co_await sleep_for(env, kReportedEvery);
+    slept = co_await routine_pause(env, kReportedEvery);
   }
 }
 
@@ -140,7 +140,7 @@ Task<void> Gateway::follow_clock() {
     if (!time.ok()) co_return;
     const Duration origin = clock.origin_of(*time);
     clock.confine(origin, origin);
-    slept = co_await sleep_for(*corrected_, kClockFollowedEvery);
+    slept = co_await routine_pause(*corrected_, kClockFollowedEvery);
   }
 }
 
@@ -182,7 +182,11 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
   if (options_.pages)
     background.spawn(service.add_pages(options_.pages(accounts()), env, keys).watch(problems_of("console")));
-  auto serve = [&service](HttpConnection& http) { return service.serve(http); };
+  env.loop().rest().allow(env.now());
+  auto serve = [&env, &service](HttpConnection& http) {
+    env.stay_awake();
+    return service.serve(http);
+  };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
   server.limit_connections(http_connections_max(options_.gateways));

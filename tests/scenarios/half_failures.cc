@@ -1,6 +1,6 @@
 // A machine works only in part. Clients of the others must not fail, and must soon be served as before. The machine is
 // named with the cause, leads nothing, is not ready, and returns by itself. If the cluster has no better machines, none
-// is avoided. In the end, all acknowledged files are readable.
+// is avoided. In the end, all acknowledged files are readable. The same if the fault begins while the cluster rests.
 #include "node/client/health/cluster_summary.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -12,6 +12,9 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr Duration kHalfFailureTimeout = seconds(30);
+constexpr Duration kFailoverMax = milliseconds(2500);
+// In a second of rest. Heartbeats in both directions take five.
+constexpr std::uint64_t kSegmentsForPartner = 6;
 
 struct HalfFailure {
   Fault fault;
@@ -38,7 +41,7 @@ const std::vector<HalfFailure> kHalfFailures = {
 
 struct SteadyLoad {
   std::map<std::string, ByteVector> files;  // acknowledged ones
-  bool may_fail = false, ending = false, verified = false;
+  bool may_fail = false, paused = false, ending = false, verified = false;
 };
 
 Task<Status> fetch_and_compare(FullClient& client, std::string path, const ByteVector& content) {
@@ -68,6 +71,7 @@ Task<void> keep_storing_files(Env& env, Run* run, ClusterPlan plan, node::Access
   for (std::size_t number = 0; status.ok() && !load->ending; ++number) {
     status = co_await store_and_read_back(client, number, *load);
     if (status.ok() || load->may_fail) status = co_await sleep_for(env, milliseconds(300));
+    while (status.ok() && load->paused) status = co_await sleep_for(env, milliseconds(100));
   }
   for (const auto& [path, content] : load->files)
     if (status.ok()) status = co_await fetch_and_compare(client, path, content);
@@ -90,11 +94,15 @@ class HalfFailureRun {
   HalfFailureRun(Run& run, std::size_t nodes, const HalfFailure& failure)
       : run_(run), world_(run.make_world(world_options())), failure_(failure), plan_{.nodes = nodes} {}
 
-  void on_one_of_many() {
+  enum class Begins : std::uint8_t { under_load, at_rest };
+  void on_one_of_many(Begins begins) {
     if (!start()) return;
     const std::size_t usual = files_within(seconds(5));
     const NodeId id = node_on(victim_).id();
+    if (begins == Begins::at_rest && !comes_to_rest()) return;
     inject(victim_);
+    if (begins == Begins::at_rest) world_.run_for(milliseconds(world_.dice("rest").between(0, 40'000)));
+    load_.paused = false;
     world_.run_for(seconds(10));
     for (int round = 0; round < 3 && passing(); ++round) {
       const std::size_t files = files_within(seconds(5));
@@ -106,6 +114,25 @@ class HalfFailureRun {
       }
     }
     if (passing()) check_report(id);
+    finish();
+  }
+
+  // Nothing but the missing heartbeats wakes the others.
+  void power_cut_at_rest() {
+    if (!start()) return;
+    world_.run_for(seconds(3));
+    if (!comes_to_rest()) return;
+    if (plan_.nodes > 1) {
+      world_.run_for(milliseconds(world_.dice("rest").between(0, 6000)));
+      const double orphaned = gauge(victim_, "vortex_raft_groups_leading");
+      const std::uint64_t before = leaderships_won();
+      world_.machine(victim_).power_cut();
+      auto replaced = [&] { return static_cast<double>(leaderships_won() - before) >= orphaned; };
+      expect(world_.run_until(replaced, kFailoverMax), "leaders are not replaced in time");
+      world_.machine(victim_).start();
+    }
+    load_.paused = false;
+    expect(files_within(seconds(10)) > 0, "the client is stuck");
     finish();
   }
 
@@ -153,6 +180,34 @@ class HalfFailureRun {
     for (int tries = 0; tries < 60 && passing(); ++tries, world_.run_for(seconds(3)))
       if (const auto summary = summarize(); summary.ok() && summary->healthy()) return true;
     return expect(false, "the cluster does not become healthy");
+  }
+
+  std::uint64_t leaderships_won() {
+    std::uint64_t won = 0;
+    for (std::size_t number : plan_.contacts)
+      won += world_.machine(number).env().metrics().total("vortex_raft_leaderships_won_total");
+    return won;
+  }
+
+  std::uint64_t disk_accesses() {
+    std::uint64_t all = 0;
+    for (std::size_t number = 1; number <= plan_.nodes; ++number) all += world_.machine(number).drive().accesses();
+    return all;
+  }
+
+  // Waits for two minutes in which no disk is touched, and little is sent besides heartbeats.
+  bool comes_to_rest() {
+    constexpr int kSeconds = 120;
+    load_.paused = true;
+    for (int tries = 0; tries < 4; ++tries) {
+      const std::uint64_t accesses = disk_accesses(), segments = world_.network().segments();
+      world_.run_for(seconds(kSeconds));
+      if (disk_accesses() > accesses) continue;
+      const std::uint64_t sent = (world_.network().segments() - segments) / (kSeconds * plan_.nodes);
+      run_.measure("segments that a node sends in a second", sent);
+      return expect(sent <= kSegmentsForPartner * (plan_.nodes - 1), std::to_string(sent) + " segments a second");
+    }
+    return expect(false, "the disks never rest");
   }
 
   bool start() {
@@ -227,7 +282,18 @@ class HalfFailureRun {
 
 // In both, 30 consecutive seeds have each fault with each size.
 void half_failure(Run& run) {
-  HalfFailureRun(run, run.seed() % 2 == 0 ? 5 : 3, kHalfFailures[run.seed() % kHalfFailures.size()]).on_one_of_many();
+  HalfFailureRun(run, run.seed() % 2 == 0 ? 5 : 3, kHalfFailures[run.seed() % kHalfFailures.size()])
+      .on_one_of_many(HalfFailureRun::Begins::under_load);
+}
+
+void half_failure_at_rest(Run& run) {
+  HalfFailureRun(run, run.seed() % 2 == 0 ? 5 : 3, kHalfFailures[run.seed() % kHalfFailures.size()])
+      .on_one_of_many(HalfFailureRun::Begins::at_rest);
+}
+
+void idle_cluster(Run& run) {
+  const HalfFailure power_cut{{.action = "power-cut"}, std::nullopt};
+  HalfFailureRun(run, std::array<std::size_t, 3>{1, 3, 5}[run.seed() % 3], power_cut).power_cut_at_rest();
 }
 
 void half_failure_of_few(Run& run) {
@@ -242,6 +308,12 @@ void half_failure_of_all(Run& run) {
 
 const Registration half_failure_registration("half-failure", "a machine that works only in part stops no other",
                                              half_failure);
+const Registration half_failure_at_rest_registration("half-failure-at-rest",
+                                                     "the same if the fault begins while the cluster rests",
+                                                     half_failure_at_rest);
+const Registration idle_cluster_registration("idle-cluster",
+                                             "an idle cluster touches no disk, and replaces leaders as fast as ever",
+                                             idle_cluster);
 const Registration half_failure_of_few_registration("half-failure-of-few", "of one or two machines, none is avoided",
                                                     half_failure_of_few);
 const Registration half_failure_of_all_registration("half-failure-of-all",

@@ -118,7 +118,7 @@ Task<void> publish_metrics(Env& env, const Supervision& supervision, std::string
   Status slept;
   while (slept.ok()) {
     supervision.http->metrics.publish(supervision.slot, name, prometheus_text(env.metrics()));
-    slept = co_await sleep_for(env, seconds(1));
+    slept = co_await routine_pause(env, seconds(1));
   }
 }
 
@@ -170,7 +170,7 @@ Task<void> manage_memory(Env& env) {
   Status slept;
   while (slept.ok()) {
     adapt_huge_pages();
-    slept = co_await sleep_for(env, seconds(1));
+    slept = co_await routine_pause(env, seconds(1));
   }
 }
 
@@ -186,7 +186,7 @@ Task<void> report_waits(Env& env, const node::Node& node, bool supervised, std::
       err << "vortex-node: this node does not take part in the cluster yet: " << reason << std::endl;
     if (reason != reported) notify_service_manager("STATUS=" + (reason.empty() ? "in service" : "waiting: " + reason));
     reported = reason;
-    slept = co_await sleep_for(env, seconds(1));
+    slept = co_await routine_pause(env, seconds(1));
   }
 }
 

@@ -237,7 +237,7 @@ Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
     return idle ? env_.now() - client->second->used : Duration(0);
   };
   while (true) {
-    Status slept = co_await sleep_for(env_, kCheckEvery);
+    Status slept = co_await routine_pause(env_, kCheckEvery);
     if (!slept.ok()) co_return;
     std::vector<std::string> ids;
     for (const auto& each : clients_) ids.push_back(each.first);

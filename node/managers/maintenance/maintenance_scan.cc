@@ -17,6 +17,8 @@ constexpr Duration kAgesEvery = seconds(1), kAwakeFor = seconds(1);
 // others.
 constexpr std::size_t kCollectedAtOnce = 4;
 constexpr Duration kPeriodWhileAwaited = seconds(1);
+// While the node rests, for partitions in which nothing waits.
+constexpr Duration kPeriodAtRest = std::chrono::minutes(1);
 
 Duration present_period(const MaintenanceScanOptions& options) {
   const bool awaited = options.free_space && options.free_space->is_awaited();
@@ -61,6 +63,7 @@ PartitionScanOptions MaintenanceScanner::scan_options(dht::PartitionNumber parti
   scan_options.reclaim_grace = options_.reclaim_grace;
   scan_options.free_space = options_.free_space;
   scan_options.snapshots = garbage_collector_.sealed_snapshots();
+  scan_options.reviews = !env_.resting();
   return scan_options;
 }
 
@@ -89,11 +92,12 @@ bool MaintenanceScanner::current(const Watched& watched) const {
 std::vector<dht::PartitionNumber> MaintenanceScanner::due(bool urgent) const {
   const Instant now = env_.now();
   const Duration period = present_period(options_);
+  const Duration calm_period = env_.resting() ? std::max(period, kPeriodAtRest) : period;
   std::vector<std::pair<Instant, dht::PartitionNumber>> found;
   for (const auto& [partition, watched] : watched_) {
     const Instant scanned_at = watched.scanned_at.value_or(now - options_.period);
     bool pressing = watched.prioritize || !current(watched);
-    Duration apart = pressing ? kTick : period;
+    const Duration apart = pressing ? kTick : watched.waits ? period : calm_period;
     if ((urgent && !pressing) || (watched.scanned_at && now - scanned_at < apart)) continue;
     // Urgent partitions first; within each kind, those that have waited longest.
     found.emplace_back(pressing ? scanned_at - options_.period : scanned_at, partition);
@@ -120,7 +124,13 @@ Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::V
   watched->second.placement_changes_at = placement_changes_at;
   watched->second.version = version;
   if (on_needs_) on_needs_(partition, std::move(found->needs));
-  garbage_[partition] = std::move(found->garbage);
+  watched->second.waits = found->waits || !found->garbage.empty();
+  if (found->garbage.empty()) {
+    garbage_.erase(partition);
+    watched->second.collected = Status();
+  } else {
+    garbage_[partition] = std::move(found->garbage);
+  }
   co_return Status();
 }
 

@@ -66,6 +66,7 @@ class MaintenanceScanner {
     dht::Version version = 0;                 // the latest one in the partition at the last scan
     std::optional<Instant> scanned_at;
     bool prioritize = false;
+    bool waits = true;          // time may bring new findings
     ScanCursor cursor;          // where the next scan continues
     Status scanned, collected;  // the results of the last scan and of the last garbage collection
   };

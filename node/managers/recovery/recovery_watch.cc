@@ -7,7 +7,7 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kWatchPeriod = milliseconds(250);
+constexpr Duration kWatchPeriod = milliseconds(250), kWatchPeriodAtRest = kOutOfContactFor / 2;
 constexpr Duration kHeardWithin = seconds(2);
 // A round lasts this long, and again from its first response on.
 constexpr Duration kRoundTime = seconds(2);
@@ -15,7 +15,7 @@ constexpr Duration kRoundTime = seconds(2);
 constexpr Duration kHeardTime = seconds(8);
 constexpr Duration kListWithin = seconds(2);
 // Between two comparisons with a random member, in case a message was lost.
-constexpr Duration kComparePeriod = seconds(5);
+constexpr Duration kComparePeriod = seconds(5), kComparePeriodAtRest = seconds(30);
 constexpr std::size_t kMembersAskedMax = 16;
 }  // namespace
 
@@ -42,7 +42,8 @@ net::ListRecoveriesResponse RecoveryWatch::list(const net::ListRecoveriesRequest
 Task<void> RecoveryWatch::run() {
   while (true) {
     poll();
-    Status slept = co_await sleep_for(env_, kWatchPeriod);
+    if (round_) env_.stay_awake();
+    Status slept = co_await routine_pause(env_, kWatchPeriod, kWatchPeriodAtRest);
     if (!slept.ok()) co_return;
   }
 }
@@ -87,7 +88,7 @@ void RecoveryWatch::poll() {
     for (const NodeId& member : std::set<NodeId>(round_->pending)) ask(member);
   // A member that was not heard for a while may have been on the other side of a network fault.
   std::erase_if(heard_, [&heard](const NodeId& member) { return !heard.contains(member); });
-  if (now >= compared_ + kComparePeriod && !heard_.empty()) {
+  if (now >= compared_ + (env_.resting() ? kComparePeriodAtRest : kComparePeriod) && !heard_.empty()) {
     compared_ = now;
     heard_.erase(std::next(heard_.begin(), static_cast<std::ptrdiff_t>(env_.random().below(heard_.size()))));
   }

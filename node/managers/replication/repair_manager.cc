@@ -226,13 +226,14 @@ void RepairManager::end(Counters& count) {
 
 Task<void> RepairManager::measure() {
   while (true) {
-    Status slept = co_await sleep_for(env_, kMeasureEvery);
+    Status slept = co_await routine_pause(env_, kMeasureEvery);
     if (!slept.ok()) co_return;
     for (Counters* count : {&repair_, &rebalance_, &conversion_}) {
       double lately = static_cast<double>(count->bytes_done - count->bytes_counted) / to_seconds(kMeasureEvery);
       count->bytes_counted = count->bytes_done;
       count->rate = count->rate * kRateMemory + lately * (1 - kRateMemory);
       if (count->left > 0) count->active = true;
+      if (count->running > 0) env_.stay_awake();
       if (count->active && count->running == 0 && count->left == 0) end(*count);
       CHECK_MSG(count->active || count->running == 0, "the counters would be reset under a running task");
       if (!count->active && env_.now() - count->idle_since >= kResetCountsAfter) *count = Counters();

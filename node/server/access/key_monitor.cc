@@ -73,6 +73,7 @@ Task<Status> KeyMonitor::compare(std::string spared) {
     if (found == records.keys.end() || !records.is_in_force(found->second, now)) {
       if (without_use(id) == spared) {
         due_ = env_.now() + kConfirmInterval;
+        env_.stay_awake();
       } else {
         apply(id, registry_.cached_key(id));
       }
@@ -135,14 +136,15 @@ Task<void> KeyMonitor::run() {
   while (!done.is(Code::cancelled)) {
     compared_.reset();
     done = co_await check();
-    if (!done.is(Code::cancelled)) done = co_await sleep_for(env_, kKeyCheckInterval);
+    if (!done.is(Code::cancelled)) done = co_await routine_pause(env_, kKeyCheckInterval);
   }
 }
 
 Task<void> KeyMonitor::confirm() {
   Status done;
   while (!done.is(Code::cancelled)) {
-    done = co_await sleep_for(env_, kConfirmInterval);
+    if (known_.has_expired_key(registry_.wall_now() + (2 * kRestTick).count())) env_.stay_awake();
+    done = co_await routine_pause(env_, kConfirmInterval);
     const bool due = due_ && *due_ <= env_.now();
     if (due) due_.reset();
     if (done.ok() && (due || !connected_.unconfirmed().empty() || known_.has_expired_key(registry_.wall_now())))

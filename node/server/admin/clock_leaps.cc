@@ -11,7 +11,8 @@ namespace vnetfs::node {
 namespace {
 constexpr FileFrame kClockFrame = {"clock", 0x4b435856, 1, FileFrame::Layout::sized, 0};  // "VXCK"
 constexpr std::size_t kClockFileMax = 4096;
-constexpr Duration kClockSavedEvery = std::chrono::minutes(30);
+// Even at rest far less than kLeapMin, or a restart would look like a leap.
+constexpr Duration kClockSavedEvery = std::chrono::minutes(30), kClockSavedAtRestEvery = std::chrono::hours(6);
 // After a longer pause, the machine was suspended.
 constexpr Duration kObservedWithin = std::chrono::minutes(30);
 }  // namespace
@@ -48,8 +49,8 @@ Duration ClockLeaps::observe(WallTime now) {
 
 Task<void> ClockLeaps::save() {
   if (!state_) co_return;
-  if (saved_ && saved_->leap_ns == state_->leap_ns &&
-      std::abs(state_->seen_ns - saved_->seen_ns) < kClockSavedEvery.count())
+  const Duration period = env_.resting() && state_->leap_ns == 0 ? kClockSavedAtRestEvery : kClockSavedEvery;
+  if (saved_ && saved_->leap_ns == state_->leap_ns && std::abs(state_->seen_ns - saved_->seen_ns) < period.count())
     co_return;
   // A failure is not retried at once: the old time in the file remains a lower bound.
   saved_ = state_;

@@ -171,7 +171,7 @@ Task<void> ClusterClock::watch(std::function<void(std::string)> report, net::Rep
       report(format_duration(std::chrono::abs(error)) + (error > Duration(0) ? " ahead of" : " behind") +
              " most others");
     co_await leaps_.save();
-    slept = co_await sleep_for(env_, kClockCheckedEvery);
+    slept = co_await routine_pause(env_, kClockCheckedEvery);
   }
 }
 

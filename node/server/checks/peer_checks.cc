@@ -11,6 +11,9 @@ namespace vnetfs::node {
 namespace {
 // The mean pause between rounds: usually, and for some time after a member has failed a check.
 constexpr Duration kCheckPause = milliseconds(500), kCheckPauseInDoubt = milliseconds(100), kDoubtLasts = seconds(2);
+constexpr Duration kCheckPauseAtRest = 5 * kRestTick;
+// A node with work keeps those that it checks awake for so long. With no more time left, they do not pass that on.
+constexpr Duration kAwakeForPeer = kRestAfter / 2;
 constexpr Duration kCheckTimeout = seconds(1), kEchoTimeout = milliseconds(200);
 // A check fills a packet. Now and then, and while a member fails, it fills a jumbo frame.
 constexpr std::size_t kCheckBytes = 1500, kJumboCheckBytes = 9000;
@@ -38,7 +41,8 @@ PeerChecks::PeerChecks(Env& env, net::Dispatcher& dispatcher, dht::Membership& m
   });
 }
 
-Result<net::Reply<net::CheckPeer>> PeerChecks::serve(net::RequestContext& context, net::CheckPeerRequest&) {
+Result<net::Reply<net::CheckPeer>> PeerChecks::serve(net::RequestContext& context, net::CheckPeerRequest& request) {
+  if (request.working) env_.stay_awake(kAwakeForPeer);
   if (const auto caller = peers_.find(context.peer->id); caller != peers_.end()) caller->second.called = env_.now();
   resources_.exclude_check(context.payload.size());
   net::CheckPeerResponse response = own_condition();
@@ -76,18 +80,20 @@ Task<void> PeerChecks::run() {
   disks_worked_ = env_.now();
   Instant doubt_until{};
   for (unsigned number = 0;; ++number) {
-    const Instant begun = env_.now();
+    Instant begun = env_.now();
+    const bool rested = env_.resting();
     // Varies, so that checks do not keep step with a periodic fault.
     const Duration mean = begun < doubt_until ? kCheckPauseInDoubt : kCheckPause;
     const Duration pause = mean / 2 + Duration(env_.random().below(static_cast<std::uint64_t>(mean.count())));
-    const Status slept = co_await sleep_for(env_, pause);
+    const Status slept = co_await routine_pause(env_, pause, kCheckPauseAtRest);
     if (!slept.ok()) break;
+    if (rested) begun = env_.now() - pause;
     if (env_.now() > begun + pause + kTimerLate) delayed_until_ = env_.now() + kTimerLateReported;
     verdicts_.expire();
     if (!peers_.empty()) resources_.update();
     report_own_disks();
     update_duties();
-    const bool jumbo = number % kJumboRoundOneIn == 0 || begun < doubt_until || !failing_.empty();
+    const bool jumbo = rested || number % kJumboRoundOneIn == 0 || begun < doubt_until || !failing_.empty();
     const Buffer payload = jumbo ? payload_ : payload_.slice(0, kCheckBytes);
     TaskGroup checks(env_.loop());
     for (auto& [id, peer] : peers_) checks.spawn(check(id, peer, payload));
@@ -96,6 +102,7 @@ Task<void> PeerChecks::run() {
     const Duration round = env_.now() - begun;
     if (round > pause + kCheckTimeout + kEchoTimeout + kTimerLate) delayed_until_ = env_.now() + kTimerLateReported;
     if (judge(std::min(round, pause + kCheckTimeout))) doubt_until = env_.now() + kDoubtLasts;
+    if (env_.now() < doubt_until || !failing_.empty()) env_.stay_awake();
   }
   co_await tasks_.stop();
 }
@@ -123,8 +130,10 @@ Task<void> PeerChecks::check(NodeId id, Peer& peer, Buffer payload) {
     return env_.now() > std::max(peer.called, membership_.failure_detector().liveness().heard(id)) + kCheckSilence;
   };
   // Connecting to members that are really dead is left to the failure detector.
-  if (connected || !silent() || directory_.health(id) != dht::Health::dead)
-    reply = co_await peers.call<net::CheckPeer>(target, net::CheckPeerRequest(), options);
+  if (connected || !silent() || directory_.health(id) != dht::Health::dead) {
+    const net::CheckPeerRequest request{.working = env_.loop().rest().begins() > begun + kAwakeForPeer};
+    reply = co_await peers.call<net::CheckPeer>(target, request, options);
+  }
   const bool reached = connected || peers.connected(target);
   // The heartbeats may be stuck behind a large packet. A small message over the other connection is not.
   if (!reply.ok() && reached && silent()) {

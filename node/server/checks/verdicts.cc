@@ -58,6 +58,7 @@ void Verdicts::expire() {
     at = restarted || env_.now() >= entry.until + kVerdictRemembered ? entries_.erase(at) : std::next(at);
   }
   impaired_.set(count);
+  if (count > 0) env_.stay_awake();
 }
 
 }  // namespace vnetfs::node

@@ -17,7 +17,8 @@ constexpr std::uint64_t kReserveStep = 1 * kMiB, kStoredPerReserved = 16;
 constexpr Duration kDiskCheckPeriod = seconds(1);
 // While little space is left, it could be used up within a second.
 constexpr Duration kNearlyFullCheckPeriod = milliseconds(100);
-// Reading the file reaches the disk even if the operating system still knows the free space.
+// Reading the file reaches the disk even if the operating system still knows the free space. A node that rests omits
+// it.
 constexpr Duration kReadEvery = seconds(5);
 // The disk counts as gone after failing for so many seconds, or without any response for so many. Some controllers need
 // half a minute to recover from an error.
@@ -118,7 +119,7 @@ Task<Status> DiskMonitor::read_file() {
 Task<Status> DiskMonitor::check_disk() {
   if (check) CO_RETURN_IF_ERROR(check());
   CO_ASSIGN_OR_RETURN(space_, co_await env_.disk().space(directory_));
-  if (failures_ == 0 && env_.now() < read_next_) co_return Status();
+  if (failures_ == 0 && (env_.resting() || env_.now() < read_next_)) co_return Status();
   read_next_ = env_.now() + kReadEvery;
   co_return co_await read_file();
 }
@@ -127,7 +128,7 @@ Task<void> DiskMonitor::watch() {
   while (true) {
     const bool often = failures_ == 0 && available() < 2 * margins_.chunks;
     const Duration pause = often ? kNearlyFullCheckPeriod : kDiskCheckPeriod;
-    Status slept = co_await sleep_for(env_, pause);
+    Status slept = co_await routine_pause(env_, pause);
     if (!slept.ok()) co_return;
     Status checked = co_await check_disk();
     ++checks_;
@@ -139,6 +140,7 @@ Task<void> DiskMonitor::watch() {
       co_await adjust_reserve();
       continue;
     }
+    env_.stay_awake();
     if (++failures_ == 1)
       env_.log().error("disk", "a directory of this node is not accessible", Field("directory", directory_),
                        Field("error", checked.error()));
@@ -154,9 +156,10 @@ Task<void> DiskMonitor::watch_responses() {
   std::uint64_t seen = 0;
   int silent = 0;
   while (silent < kSilenceMax) {
-    Status slept = co_await sleep_for(env_, kDiskCheckPeriod);
+    Status slept = co_await routine_pause(env_, kDiskCheckPeriod);
     if (!slept.ok()) co_return;
     silent = checks_ == seen ? silent + 1 : 0;
+    if (silent > 1) env_.stay_awake();
     seen = checks_;
   }
   std::string why = directory_ + " has not responded for " + std::to_string(kSilenceMax) + " seconds";

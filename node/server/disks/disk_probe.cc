@@ -21,8 +21,11 @@ Task<void> DiskProbe::run() {
     latest_ = {slowest_call_, latest_[0]};
     const bool again = !status_.ok() || latest_[0] > std::max(kSlowDiskMin, 2 * latest_[1]);
     const Duration pause = again ? kDiskProbeAgain : kDiskProbePeriod;
-    const Status slept = co_await sleep_for(env_, pause);
-    if (!slept.ok()) co_return;
+    if (!status_.ok()) env_.stay_awake();
+    do {
+      const Status slept = co_await routine_pause(env_, pause);
+      if (!slept.ok()) co_return;
+    } while (env_.resting());
   }
 }
 

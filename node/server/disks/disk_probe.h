@@ -16,7 +16,7 @@ class DiskProbe {
  public:
   // The file belongs to the probe, which creates it.
   DiskProbe(Env& env, std::string path) : env_(env), path_(std::move(path)) {}
-  // Probes the disk periodically until it is cancelled.
+  // Probes the disk periodically until it is cancelled: not while the node rests, and at once when that ends.
   Task<void> run();
 
   // The latency of the slowest kind of call, including one that still waits. A single slow call in the past does not

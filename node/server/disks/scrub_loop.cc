@@ -77,6 +77,7 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   if (asked) options.bytes_per_second = kScrubRateRequested;
   options.on_position = [this](wal::values::ScrubPosition position) {
     job_.note_progress();
+    env_.stay_awake();
     position_ = position;
     note_unsaved();
   };

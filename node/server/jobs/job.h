@@ -28,7 +28,7 @@ struct JobRun {
     return run;
   }
 
-  std::optional<Instant> next;
+  std::optional<Instant> next;  // up to kRestTick later while the node rests
   std::optional<Status> status;
 };
 

@@ -60,17 +60,18 @@ class JobRunner {
 };
 
 void JobRunner::wake_at(Instant at) {
-  if (at < std::min(due_, woken_for_)) waiting_.wake();
+  if (at < woken_for_) waiting_.wake();
   woken_for_ = std::min(woken_for_, at);
 }
 
-// Waits at least once, so that a job that is always due lets other tasks run.
+// Waits at least once, so that a job that is always due lets other tasks run. Rest delays no requested run.
 Task<bool> JobRunner::wait_until_due() {
+  Rest& rest = env_.loop().rest();
+  RoutineTimer timer(env_.clock(), rest, [this] { waiting_.wake(); });
   do {
     const Instant at = std::min(due_, woken_for_);
-    const TimerId timer = at == kWhenWoken ? kNoTimer : env_.clock().call_at(at, [this] { waiting_.wake(); });
+    if (at != kWhenWoken) timer.set(at, std::min(rest.tick_from(at), woken_for_));
     const bool woken = co_await waiting_.wait();
-    if (timer != kNoTimer) env_.clock().cancel(timer);
     if (!woken || scheduler_.tasks_.cancelled()) co_return false;
   } while (env_.now() < std::min(due_, woken_for_));
   co_return true;

@@ -39,6 +39,13 @@ dht::RecordRange all_of_kind(const Id& partition_key, RecordKind kind) {
   return dht::RecordRange::of(partition_key, begin_of(kind), end_of(kind));
 }
 
+Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
+  if (!name_in(record.key().name, RecordKind::chunk)) return std::optional<ChunkRecord>();
+  if (record.in_file()) return Error(Code::damaged, "a large chunk record was not read");
+  ASSIGN_OR_RETURN(ChunkRecord chunk, decode_record<ChunkRecord>(record.value()));
+  return std::optional<ChunkRecord>(std::move(chunk));
+}
+
 Task<Status> walk_records(Env& env, const dht::Partition& state, dht::RecordRange range, VisitRecord visit,
                           VisitRetained retained) {
   dht::CursorOptions options{.history = true, .caching = dht::Caching::bypass};

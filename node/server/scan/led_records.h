@@ -7,6 +7,7 @@
 #include "base/env.h"
 #include "dht/groups/host.h"
 #include "dht/partition/partition.h"
+#include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
@@ -50,6 +51,10 @@ constexpr dht::Section section_of(RecordKind kind) { return dht::section_of(stat
 dht::RecordRange section_with(RecordKind kind, const Id& from = Id());
 // The records of one kind and partition key.
 dht::RecordRange all_of_kind(const Id& partition_key, RecordKind kind);
+
+// Decodes the record if it is a chunk record. An error means that it may be one, so the chunk must not be taken as
+// absent.
+Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record);
 
 using VisitRecord = std::function<bool(const dht::PackedRecord&)>;
 // For the key of a version that only snapshot epochs have, with the first and the last of them.

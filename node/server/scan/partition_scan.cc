@@ -102,6 +102,9 @@ class PartitionScanner {
     for (const auto& [number, slice] : cursor_.slices) {
       found_.counts.add(slice.counts);
       if (slice.snapshots) found_.garbage.depends_on_snapshots = true;
+      if (slice.has_findings || slice.snapshots || slice.oldest_condemned != ScanCursor::kNothingWaits ||
+          slice.next_transition != INT64_MAX)
+        found_.waits = true;
     }
     found_.counts.unreadable += std::max(cursor_.names.unreadable, cursor_.names.unreadable_before);
     found_.counts.copies_required = cursor_.copies_required;
@@ -417,10 +420,11 @@ class ScanPass {
     CO_RETURN_IF_ERROR(co_await read_unfinished(RecordKind::session, cursor_.empty_at[0]));
     CO_RETURN_IF_ERROR(co_await read_unfinished(RecordKind::upload, cursor_.empty_at[1]));
     CO_RETURN_IF_ERROR(co_await read_operations(version));
-    if (cursor_.names.next || names_changed) CO_RETURN_IF_ERROR(co_await read_names(version));
+    if (options_.reviews && (cursor_.names.next || names_changed)) CO_RETURN_IF_ERROR(co_await read_names(version));
     if (policies_changed) CO_RETURN_IF_ERROR(co_await read_policies(version));
     ScanResult found = scanner_.finish();
     found.more = found.more || left_out_;
+    found.waits = found.waits || found.more || unfinished_;
     co_return found;
   }
 
@@ -448,6 +452,7 @@ class ScanPass {
     read_ = 0;
     CO_RETURN_IF_ERROR(co_await read(section_with(kind)));
     if (read_ == 0) empty_at = version;
+    if (read_ > 0) unfinished_ = true;
     co_return Status();
   }
 
@@ -486,6 +491,7 @@ class ScanPass {
       });
       if (!endangered) cursor_.next_with_findings = next;
     }
+    if (!options_.reviews) return chosen;
     earn(cursor_.review_credit, kReviewedPerScan);
     rotate(cursor_.next_reviewed, [&](std::uint8_t number, const ScanCursor::Slice& slice) {
       if (cursor_.review_credit <= 0) return false;
@@ -576,18 +582,12 @@ class ScanPass {
   const PartitionScanOptions& options_;
   ScanCursor& cursor_;
   PartitionScanner scanner_;
-  std::int64_t read_ = 0;  // records
-  bool left_out_ = false;  // slices with findings
+  std::int64_t read_ = 0;    // records
+  bool left_out_ = false;    // slices with findings
+  bool unfinished_ = false;  // there are uploads or sessions
 };
 
 }  // namespace
-
-Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
-  if (!name_in(record.key().name, RecordKind::chunk)) return std::optional<ChunkRecord>();
-  if (record.in_file()) return Error(Code::damaged, "a large chunk record was not read");
-  ASSIGN_OR_RETURN(ChunkRecord chunk, decode_record<ChunkRecord>(record.value()));
-  return std::optional<ChunkRecord>(std::move(chunk));
-}
 
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
                                         Placement& placement, PartitionScanOptions options, ScanCursor& cursor) {

@@ -35,6 +35,7 @@ struct PartitionScanOptions {
   // Most temporary snapshots are gone before indexing them would be worth its cost.
   Duration temporary_unindexed = std::chrono::minutes(30);
   std::shared_ptr<const SealedSnapshots> snapshots;  // null: all references that epochs have keep their chunks
+  bool reviews = true;                               // it also reads a little without a known reason
 
   PartitionScanOptions() {}
 };
@@ -91,6 +92,12 @@ struct Garbage {
   std::vector<SessionProperty> session_properties;
   std::vector<OutdatedIndex> indexes;
   bool depends_on_snapshots = false;  // a newer list of the sealed snapshots may show more garbage
+
+  bool empty() const {
+    return uploads.empty() && releases.empty() && references.empty() && unreferenced.empty() &&
+           overreplicated.empty() && reclaimable.empty() && operations.empty() && session_properties.empty() &&
+           indexes.empty() && !depends_on_snapshots;
+  }
 };
 
 // A task for the replication and rebalance managers, most urgent first.
@@ -107,7 +114,8 @@ struct ScanResult {
   Garbage garbage;
   ReplicationCounts counts;
   std::vector<RepairTask> needs;
-  bool more = false;  // there were more findings than reported
+  bool more = false;   // there were more findings than reported
+  bool waits = false;  // the passing of time may bring further findings, other than expired operations
 };
 
 // What earlier scans of a partition have found. It holds only while this node leads the partition.
@@ -154,10 +162,6 @@ struct ScanCursor {
     Credit credit = 0;
   } names;
 };
-
-// Decodes the record if it is a chunk record. An error means that it may be one, so the chunk must not be taken as
-// absent.
-Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record);
 
 // The counts are those of the whole partition. Updates `cursor`. Fails with `not_leader` if this node does not lead the
 // partition until the end.

@@ -73,7 +73,8 @@ Task<void> SessionWatch::run() {
       const bool done = ended.ok() && *ended;
       if (done) env_.log().info("sessions", "ended a client session that was not renewed", Field("session", id));
     }
-    slept = co_await sleep_for(env_, kSessionCheckPeriod);
+    if (!seen_.empty()) env_.stay_awake();
+    slept = co_await routine_pause(env_, kSessionCheckPeriod);
   }
 }
 

@@ -1,6 +1,7 @@
 // When a single server doubts its clock, and when it believes it again.
 #include "node/server/admin/clock_leaps.h"
 
+#include "tests/sim/drive.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 
@@ -33,6 +34,34 @@ TEST_CASE("a leap of the clock is doubted until it is taken back, or the node ha
   EXPECT(doubt_after(50 * kWeek) == 51 * kWeek);
   EXPECT(doubt_after_running(hours(18)) == 50 * kWeek);
   EXPECT(doubt_after_running(hours(24)) == Duration(0));
+}
+
+namespace {
+
+Task<Status> observe_and_save(Env& env, node::ClockLeaps* leaps) {
+  leaps->observe(env.clock().wall_now());
+  co_await leaps->save();
+  co_return Status();
+}
+
+}  // namespace
+
+TEST_CASE("a node at rest saves its time four times a day") {
+  constexpr Duration kStep = std::chrono::minutes(10);
+  for (const bool resting : {false, true}) {
+    sim::World world(1);
+    sim::Machine& machine = world.add_machine();
+    node::ClockLeaps leaps(machine.env(), "/clock", nullptr);
+    if (resting) machine.env().loop().rest().allow(machine.env().now());
+    int saves = 0;
+    for (Duration time{0}; time < std::chrono::hours(24); time += kStep) {
+      const std::uint64_t before = machine.drive().accesses();
+      EXPECT(world.run(machine, observe_and_save, &leaps).ok());
+      saves += machine.drive().accesses() > before;
+      world.run_for(kStep);
+    }
+    EXPECT_EQ(saves, resting ? 4 : 48);
+  }
 }
 
 }  // namespace vnetfs

@@ -366,7 +366,8 @@ Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
     }
   };
   leave_free(4 * kMiB);
-  // Until all leaders have noticed. New names keep the lease in use.
+  // Until all leaders have noticed. New names keep the lease in use. Once it has ended, no new one is granted, so the
+  // loop must not take longer than necessary.
   const ByteVector filler(500, 'x');
   for (int refusing = 0, names_made = 0; refusing < kOthers;) {
     const std::string path = "/other" + std::to_string(refusing) + "/filler";
@@ -374,7 +375,7 @@ Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
     if (!stored.ok() && !stored.is(Code::no_space)) co_return stored.error();
     refusing += !stored.ok();
     CO_RETURN_IF_ERROR(co_await one.make(*own, std::to_string(++names_made), FileType::regular));
-    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(50)));
+    if (stored.ok()) CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(50)));
   }
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kTimeout));

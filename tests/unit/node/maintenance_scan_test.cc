@@ -31,6 +31,7 @@ class SomeLed final : public LedRecords {
   }
 
   std::set<dht::PartitionNumber> here;
+  Rest rest;
   std::optional<dht::groups::IdleTracker> idle_tracker;
   mutable int checks = 0;
   bool unready = false;
@@ -107,7 +108,7 @@ TEST_CASE("a partition that was just taken over is scanned immediately, independ
 TEST_CASE("the scanner sleeps while the replicas are idle, and their first change wakes it") {
   const MaintenanceScanOptions options;
   MaintenanceRig all(options);
-  all.led.idle_tracker.emplace().on_resume = [&all] { all.maintenance.wake(); };
+  all.led.idle_tracker.emplace(all.led.rest).on_resume = [&all] { all.maintenance.wake(); };
   auto change = [](Env& env, SomeLed* led) -> Task<Status> {
     led->idle_tracker->note_change(env.now());
     co_return Status();
