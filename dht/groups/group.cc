@@ -127,8 +127,13 @@ void Group::stop_at_unknown(const Error& why) {
 }
 
 void Group::step(const raft::Message& message, Instant now) {
-  // A fenced replica only repeats that it has stepped down.
-  if (fenced_ && (message.kind != raft::MessageKind::still_leading || message.term > raft_.term())) return;
+  if (fenced_) {
+    // It only repeats that it has stepped down, and takes no newer term from the question.
+    if (message.kind != raft::MessageKind::still_leading) return;
+    raft::Message question = message;
+    question.term = std::min(question.term, raft_.term());
+    return raft_.step(question, now);
+  }
   if (message.kind != raft::MessageKind::append_reply) dismiss_removed(message.from);
   raft_.step(message, now);
 }

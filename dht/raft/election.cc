@@ -232,7 +232,7 @@ void Raft::check_quorum(Instant now) {
 }
 
 void Raft::step_down(Instant now) {
-  if (role_ == Role::leader) become_follower(hard_.term, std::nullopt, now);
+  if (role_ == Role::leader || role_ == Role::candidate) become_follower(hard_.term, std::nullopt, now);
 }
 
 }  // namespace vnetfs::dht::raft

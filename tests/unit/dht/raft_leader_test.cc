@@ -301,6 +301,23 @@ TEST_CASE("a follower does not ask a leader that heartbeats confirm, unless its 
   }
 }
 
+TEST_CASE("a candidate that steps down says so when it is asked whether it still leads") {
+  LeaderRig rig;
+  rig.pass(milliseconds(100));
+  const Term led = rig.raft.term();
+  REQUIRE(rig.raft.transfer_to(replica(3), rig.heartbeats.now).ok());
+  for (int i = 0; i < 100 && rig.raft.is_leader(); ++i) rig.raft.tick(rig.heartbeats.now += milliseconds(100));
+  REQUIRE(rig.raft.role() == Role::candidate);
+  rig.raft.step_down(rig.heartbeats.now);
+  (void)rig.raft.take_ready();
+  const Message question{
+      .from = replica(2), .to = replica(1), .boot_epoch = 1, .kind = MessageKind::still_leading, .term = led};
+  rig.raft.step(question, rig.heartbeats.now);
+  const Ready ready = rig.raft.take_ready();
+  REQUIRE_EQ(ready.send_now.size(), 1);
+  EXPECT(ready.send_now.front().kind == MessageKind::stepped_down);
+}
+
 TEST_CASE("a leader knows whether it has a majority without a certain node") {
   LeaderRig rig;
   for (int i = 0; i < 10; ++i) rig.pass(milliseconds(100));
