@@ -105,15 +105,17 @@ def deep_directory(client):
     expect(answer.code == PERMISSION_DENIED and answer.body.endswith(b" /secret/a/b"), f"the path is refused as a whole: {answer}")
 
 
-def burst_of_requests(monitor):
-    """The node does other work in between. It counts the frames of a connection whenever their turn ends."""
+def burst_of_requests(monitor, other):
+    """The node serves another client in between, whose frames show in the metrics that the burst asks for."""
 
     def longest_turn():
-        answers = monitor.call_all(REPORT_STATUS, [struct.pack("<I?I", 128, False, 0)] * 300)  # the metrics
-        turns = collections.Counter(re.search(rb"\nvortex_net_frames_received_total (\d+)", answer.body)[1] for answer in answers)
+        turns = collections.Counter()
+        for _ in monitor.send_all(REPORT_STATUS, [struct.pack("<I?I", 128, False, 0)] * 300):  # the metrics
+            other.call(REPORT_STATUS, struct.pack("<I?I", 0, False, 0))
+            turns[tuple(re.findall(rb"\nvortex_net_frames_received_total (\d+)", monitor.receive()[1].body))] += 1
         return max(turns.values())
 
-    # Requests that had to wait for something else are answered together.
+    # On a busy machine, the other client may be too slow to ask.
     until("a burst of requests is handled in one turn", lambda: longest_turn() < 60)
 
 
@@ -400,8 +402,8 @@ def main(programs):
             moved_directory(cluster, client)
             kept_file(cluster, client)
             overwritten_bytes(cluster, client, key)
-        with contextlib.closing(NativeClient(cluster.address(1), create_key(cluster, "r:/")[0])) as monitor:
-            burst_of_requests(monitor)
+            with contextlib.closing(NativeClient(cluster.address(1), create_key(cluster, "r:/")[0])) as monitor:
+                burst_of_requests(monitor, client)
     print("a key that may only read stays within its rights")
 
 
