@@ -12,7 +12,7 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr Duration kHalfFailureTimeout = seconds(30);
-constexpr Duration kFailoverMax = milliseconds(2500);
+constexpr Duration kFailoverMax = milliseconds(2500), kMeanFailoverMax = milliseconds(1450);
 // In a second of rest. Heartbeats in both directions take five.
 constexpr std::uint64_t kSegmentsForPartner = 6;
 
@@ -117,20 +117,14 @@ class HalfFailureRun {
     finish();
   }
 
-  // Nothing but the missing heartbeats wakes the others.
-  void power_cut_at_rest() {
+  void power_cuts_at_rest() {
+    constexpr int kCuts = 5;
     if (!start()) return;
     world_.run_for(seconds(3));
-    if (!comes_to_rest()) return;
-    if (plan_.nodes > 1) {
-      world_.run_for(milliseconds(world_.dice("rest").between(0, 6000)));
-      const double orphaned = gauge(victim_, "vortex_raft_groups_leading");
-      const std::uint64_t before = leaderships_won();
-      world_.machine(victim_).power_cut();
-      auto replaced = [&] { return static_cast<double>(leaderships_won() - before) >= orphaned; };
-      expect(world_.run_until(replaced, kFailoverMax), "leaders are not replaced in time");
-      world_.machine(victim_).start();
-    }
+    Duration failovers{0};
+    for (int cut = 0; cut < kCuts && comes_to_rest() && plan_.nodes > 1; ++cut) failovers += time_of_failover(cut);
+    run_.measure("ms until leaders are replaced", static_cast<std::uint64_t>(failovers / kCuts / milliseconds(1)));
+    if (!passing() || !expect(failovers <= kCuts * kMeanFailoverMax, "leaders are replaced late on average")) return;
     load_.paused = false;
     expect(files_within(seconds(10)) > 0, "the client is stuck");
     finish();
@@ -189,17 +183,32 @@ class HalfFailureRun {
     return won;
   }
 
+  // Nothing but the missing heartbeats wakes the others.
+  Duration time_of_failover(int number) {
+    world_.run_for(milliseconds(world_.dice("rest", number).between(0, 6000)));
+    const double orphaned = gauge(victim_, "vortex_raft_groups_leading");
+    const std::uint64_t before = leaderships_won();
+    const auto cut = world_.now();
+    world_.machine(victim_).power_cut();
+    auto replaced = [&] { return static_cast<double>(leaderships_won() - before) >= orphaned; };
+    expect(world_.run_until(replaced, kFailoverMax), "leaders are not replaced in time");
+    const Duration time = world_.now() - cut;
+    world_.machine(victim_).start();
+    return time;
+  }
+
   std::uint64_t disk_accesses() {
     std::uint64_t all = 0;
     for (std::size_t number = 1; number <= plan_.nodes; ++number) all += world_.machine(number).drive().accesses();
     return all;
   }
 
-  // Waits for two minutes in which no disk is touched, and little is sent besides heartbeats.
+  // Waits for two minutes in which no disk is touched, and little is sent besides heartbeats. Work has
+  // consequences on the disks for a quarter of an hour.
   bool comes_to_rest() {
     constexpr int kSeconds = 120;
     load_.paused = true;
-    for (int tries = 0; tries < 4; ++tries) {
+    for (int tries = 0; tries < 8; ++tries) {
       const std::uint64_t accesses = disk_accesses(), segments = world_.network().segments();
       world_.run_for(seconds(kSeconds));
       if (disk_accesses() > accesses) continue;
@@ -293,7 +302,7 @@ void half_failure_at_rest(Run& run) {
 
 void idle_cluster(Run& run) {
   const HalfFailure power_cut{{.action = "power-cut"}, std::nullopt};
-  HalfFailureRun(run, std::array<std::size_t, 3>{1, 3, 5}[run.seed() % 3], power_cut).power_cut_at_rest();
+  HalfFailureRun(run, std::array<std::size_t, 3>{1, 3, 5}[run.seed() % 3], power_cut).power_cuts_at_rest();
 }
 
 void half_failure_of_few(Run& run) {
