@@ -13,13 +13,13 @@ constexpr Duration kSharesPeriod = milliseconds(40);
 constexpr double kAveragedSeconds = 0.3;
 // Limits begin when threads spend the first part of their active time waiting for a processor, and are full at the
 // second.
-constexpr double kContentionBegins = 0.2, kContentionFull = 0.35;
+constexpr double kContentionBegins = 0.1, kContentionFull = 0.25;
 // Limits are full when lighter parties need a processor this often. An occasional request sets no limit.
 constexpr double kBusyWaitsPerSecond = 2000;
 // A party always gets this part of the machine.
 constexpr double kMachineShareMin = 1.0 / 32;
 // It gets as much expensive time as lighter ones, and this part of all their time on top, so that equal ones can grow.
-constexpr double kLeadAllowed = 0.4;
+constexpr double kLeadAllowed = 0.2;
 // An estimate for a commit, or a request of an administrator.
 constexpr double kUnchargedWaits = 2;
 constexpr Duration kShareSaved = milliseconds(100), kShareDebtMax = seconds(1);
