@@ -62,6 +62,7 @@ struct LoopWork {
   Duration computed{0};    // since it has waited for anything but a turn
   bool continues = false;  // the present step follows another one without such a wait
   Duration ordinary_left = kOrdinaryCost;
+  bool remote = false;
 };
 
 struct LoopScheduler::State {
@@ -75,6 +76,8 @@ struct LoopScheduler::State {
   const void* latest = nullptr;  // the party of the latest step; null for administrators
   Instant latest_at = Instant::min(), other_at = Instant::min();  // that step, and the latest of any other party
   std::uint64_t steps = 0, uncharged_steps = 0;
+
+  std::shared_ptr<Party> party_of(LoopPayer payer);
 
   int slices_posted = 0;
   std::deque<UniqueFunction<void()>> slices_due;  // beyond those
@@ -143,6 +146,11 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
 
   void end_step(LoopWork& work) {
     const Duration step = time_of_step(), computed = work.computed += step;
+    if (work.remote) {
+      work.ordinary_left -= std::min(step, work.ordinary_left);
+      end_remote_step(step, work.ordinary_left == Duration(0), RemoteStep::Effect::reads);
+      return;
+    }
     state_.note_activity(this);
     const bool waited = !std::exchange(work.continues, false);
     count_steps(waited);
@@ -156,8 +164,7 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
         std::max({overrun() - before, std::min(step, computed - kComputationFree), step - ordinary - kShortStep}), now);
   }
 
-  Duration end_remote_step(bool expensive, RemoteStep::Effect effect) {
-    const Duration step = time_of_step();
+  Duration end_remote_step(Duration step, bool expensive, RemoteStep::Effect effect) {
     state_.note_activity(this);
     count_steps(1);
     const Instant now = state_.latest_at;
@@ -285,6 +292,12 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   std::size_t waiting_ = 0;  // steps in all lines
 };
 
+std::shared_ptr<LoopScheduler::Party> LoopScheduler::State::party_of(LoopPayer payer) {
+  std::shared_ptr<Party>& party = by_hash[party_hash(payer)];
+  if (!party) party = std::make_shared<Party>(*this, party_hash(payer));
+  return party;
+}
+
 LoopScheduler::LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer, ProcessorShares* processors)
     : state_(new State{loop, clock, std::move(timer), processors}), replaced_(std::exchange(loop.scheduler_, this)) {}
 
@@ -327,7 +340,7 @@ void LoopScheduler::pause(Loop& loop, LoopPayer payer, Duration time) {
   if (party) (*party)->pause(time);
 }
 
-bool LoopScheduler::must_wait(const LoopWork& work) { return work.party && work.party->must_wait(); }
+bool LoopScheduler::must_wait(const LoopWork& work) { return work.party && !work.remote && work.party->must_wait(); }
 
 Task<void> LoopScheduler::wait_for_turn(const LoopWork& work) {
   WaitPoint turn(work.party->loop());
@@ -353,6 +366,14 @@ LoopCharge::LoopCharge(Loop& loop, const LoopClient& client) : LoopCharge(loop) 
   LoopScheduler::switch_to(loop, own_);
 }
 
+LoopCharge::LoopCharge(Loop& loop, LoopPayer payer) : LoopCharge(loop) {
+  if (!loop.scheduler_ || payer == 0) return;
+  own_ = std::make_shared<LoopWork>(LoopWork{.party = loop.scheduler_->state_->party_of(payer),
+                                             .ordinary_left = (payer & kExpensivePayer) ? Duration(0) : kShortStep,
+                                             .remote = true});
+  LoopScheduler::switch_to(loop, own_);
+}
+
 LoopCharge::~LoopCharge() {
   LoopScheduler::switch_to(loop_, std::move(outer_));
   if (own_) own_->party.reset();
@@ -360,9 +381,7 @@ LoopCharge::~LoopCharge() {
 
 RemoteStep::RemoteStep(Loop& loop, LoopPayer payer) : state_(LoopScheduler::state_of(loop)), payer_(payer) {
   if (!state_ || payer == 0) return;
-  std::shared_ptr<LoopScheduler::Party>& party = state_->by_hash[party_hash(payer)];
-  if (!party) party = std::make_shared<LoopScheduler::Party>(*state_, party_hash(payer));
-  party_ = party;
+  party_ = state_->party_of(payer);
   state_->begin_step();
 }
 
@@ -372,7 +391,8 @@ void RemoteStep::end_commit() {
 }
 
 Duration RemoteStep::end(Effect effect) {
-  return party_ ? party_->end_remote_step((payer_ & kExpensivePayer) != 0, effect) : Duration(0);
+  if (!party_) return Duration(0);
+  return party_->end_remote_step(party_->time_of_step(), (payer_ & kExpensivePayer) != 0, effect);
 }
 
 Task<Status> next_turn(Loop& loop) {

@@ -73,6 +73,9 @@ class LoopScheduler {
 class LoopCharge {
  public:
   LoopCharge(Loop& loop, const LoopClient& client);
+  // For a read of another process that takes several steps. They never wait, and count like RemoteSteps, of which the
+  // next one reports the pause. The RemoteStep that has begun the read must have ended.
+  LoopCharge(Loop& loop, LoopPayer payer);
   // Charges no client: for work that other clients may wait for.
   explicit LoopCharge(Loop& loop);
   ~LoopCharge();

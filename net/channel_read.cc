@@ -207,6 +207,7 @@ Status Channel::handle_request(Frame& frame) {
   RequestContext context(this, &peer_, deadline, header.request_id, std::move(frame.payload));
   // The time of a bulk request follows its bytes, which other limits share.
   const LoopPayer payer = peer_.role == Role::member && method.priority == Priority::normal ? header.payer : 0;
+  context.payer = payer;
   if (is_work(method, peer_.role, payer)) env_.loop().rest().not_before(batch_at_ + kRestAfter);
   RemoteStep step(env_.loop(), payer);
   Status served = handler->serve(*this, std::move(context), frame.body);

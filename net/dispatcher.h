@@ -20,6 +20,7 @@ struct RequestContext {
   Instant deadline;       // the handler is cancelled then, unless it has a RequestRenewal
   std::uint64_t request;  // request id on this connection
   Buffer payload;         // of the request
+  LoopPayer payer = 0;    // for whom a member asks
 
   RequestContext(Channel* c, const PeerInfo* p, Instant d, std::uint64_t r, Buffer b)
       : channel(c), peer(p), deadline(d), request(r), payload(std::move(b)) {}

@@ -3,6 +3,7 @@
 #include <map>
 
 #include "base/bounded_tasks.h"
+#include "base/yield.h"
 #include "dht/partition/partition_machine.h"
 #include "node/model/schema/write_lease.h"
 #include "node/server/metadata/object_walk.h"
@@ -118,8 +119,9 @@ PathReader::PathReader(Env& env, net::Dispatcher& dispatcher, dht::groups::Host&
     : env_(env), host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
   dispatcher.on<net::ReadPath>(
       [this](net::RequestContext, net::ReadPathRequest request) { return read(std::move(request)); });
-  dispatcher.on<net::WalkObjects>(
-      [this](net::RequestContext, net::WalkObjectsRequest request) { return walk_here(std::move(request)); });
+  dispatcher.on<net::WalkObjects>([this](net::RequestContext context, net::WalkObjectsRequest request) {
+    return walk_here(context.payer, std::move(request));
+  });
 }
 
 const dht::Partition* PathReader::leads(const Id& directory) {
@@ -195,7 +197,10 @@ Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std:
   co_return std::move(steps);
 }
 
-Task<Result<net::WalkObjectsResponse>> PathReader::walk_here(net::WalkObjectsRequest request) {
+// A walk costs its client the same whether another node asks for it or this one.
+Task<Result<net::WalkObjectsResponse>> PathReader::walk_here(LoopPayer payer, net::WalkObjectsRequest request) {
+  if (payer != 0) co_await yield(env_.loop());
+  const LoopCharge charge(env_.loop(), payer);
   const LedPartition led = std::bind_front(&PathReader::leads, this);
   const Instant enough = env_.now() + kWalkTime;
   net::WalkObjectsResponse response{std::vector<ObjectPage>(request.parts.size())};
@@ -220,7 +225,8 @@ Task<Status> PathReader::ask_to_walk(LeaderWalk walk, Duration timeout) {
                         co_await peers_.call<net::WalkObjects>(*walk.leader, std::move(walk.request), options));
     response = std::move(reply.response);
   } else {
-    CO_ASSIGN_OR_RETURN(response, co_await walk_here(std::move(walk.request)));
+    const LoopPayer payer = LoopScheduler::payer(env_.loop());
+    CO_ASSIGN_OR_RETURN(response, co_await walk_here(payer, std::move(walk.request)));
   }
   if (response.pages.size() != walk.pages.size()) co_return Code::bad_message;
   for (std::size_t i = 0; i < walk.pages.size(); ++i) *walk.pages[i] = std::move(response.pages[i]);

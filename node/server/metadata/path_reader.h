@@ -37,7 +37,7 @@ class PathReader final : public PathSource {
     std::vector<ObjectPage*> pages;
   };
   Task<Status> ask_to_walk(LeaderWalk walk, Duration timeout);
-  Task<Result<net::WalkObjectsResponse>> walk_here(net::WalkObjectsRequest request);
+  Task<Result<net::WalkObjectsResponse>> walk_here(LoopPayer payer, net::WalkObjectsRequest request);
 
   Env& env_;
   dht::groups::Host& host_;

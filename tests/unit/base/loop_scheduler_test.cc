@@ -78,6 +78,33 @@ TEST_CASE("long steps make a party pause only as far as others need the loop") {
   EXPECT(beside(std::chrono::microseconds(500)) > seconds(5));
 }
 
+// Beside commits of administrators. Returns the pause that the next call of the payer is told.
+Task<Duration> read_for_other_node(Env& env, int steps) {
+  constexpr LoopPayer kPayer = 7;
+  Duration declared{0};
+  const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(declared));
+  const Instant begun = env.now();
+  {
+    const LoopCharge charge(env.loop(), kPayer);
+    for (int step = 0; step < steps; ++step) {
+      for (int commit = 0; commit < 100; ++commit) RemoteStep(env.loop(), 0).end_commit();
+      declared += std::chrono::microseconds(100);
+      co_await yield(env.loop());
+    }
+  }
+  EXPECT(env.now() == begun);
+  co_return RemoteStep(env.loop(), kPayer).end(RemoteStep::Effect::reads);
+}
+
+TEST_CASE("a long read for another node never waits, but its payer pauses, however short its steps are") {
+  auto pause_after = [](int steps) {
+    sim::World world(1);
+    return world.run(world.add_machine(), [steps](Env& env) { return read_for_other_node(env, steps); });
+  };
+  EXPECT(pause_after(1) == Duration(0));
+  EXPECT(pause_after(200) > milliseconds(100));
+}
+
 TEST_CASE("administrators never pause") {
   SharedLoop loop{{{{"b", ""}}, {LoopClient(), 1, milliseconds(10)}}};
   EXPECT(loop.run() == Duration(0));
