@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A tenant attacks all nodes with expensive requests. Another one must keep half of its throughput, and disabling the
-attacker may take 2 s. It measures time, so it needs a quiet machine. Each attack takes about 25 s.
+attacker may take 2 s. It measures time, so it needs a quiet machine. Each attack takes about 30 s.
 
 usage: bad_neighbour.py PROGRAMS [ATTACK...]
 """
@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, CommandFailed
+from cluster import Cluster, CommandFailed, until
 from memory_test import LOOK_UP_FILE
 from mounts import expect
 from native_client import NativeClient, sized
@@ -22,7 +22,7 @@ from s3_client import S3, digest
 from tenant_figures import start
 from tenants_test import new_tenant
 
-NODES, SECONDS, SHARE_MIN, DISABLING_MAX = 3, 3, 0.5, 2
+NODES, SECONDS, SHARE_MIN, DISABLING_MAX = 3, 8, 0.5, 2
 BUCKET = "/tenants/hostile/bucket"
 SLOW_PATTERN = "*" + "?" * 900 + "!"
 
@@ -142,9 +142,27 @@ def repeat(send, ended):
             ended.wait(0.1)
 
 
-def throughput(modest):
-    output = start(modest, "/tenants/modest", "store-small", 16, SECONDS).communicate()[0]
-    return json.loads(output)["runs"][0]["ops_s"] if b"ops_s" in output else 0
+@contextlib.contextmanager
+def storing(modest):
+    """Yields a function that measures the files per second for some time. All samples come from one run of the
+    benchmark: each run has a directory of its own, and its speed depends on which node leads that."""
+    stores = start(modest, "/tenants/modest", "store-small", 16, 600)
+
+    def files():
+        expect(stores.poll() is None, "a store of the other tenant has failed")
+        return modest.json("du", "/tenants/modest")["totals"][0]["files"]
+
+    def throughput(seconds):
+        before, begun = files(), time.monotonic()
+        time.sleep(seconds)
+        return (files() - before) / (time.monotonic() - begun)
+
+    try:
+        until("the other tenant stores files", lambda: files() > 5000)
+        yield throughput
+    finally:
+        stores.kill()
+        stores.communicate()
 
 
 def withstands(programs, name):
@@ -155,11 +173,12 @@ def withstands(programs, name):
         modest, boss = new_tenant(cluster, "modest"), new_tenant(cluster, "hostile")
         must(boss.s3.ask("PUT", "/bucket"))
         senders = ATTACKS[name](boss)
-        before = throughput(modest)
+        throughput = stack.enter_context(storing(modest))
+        before = throughput(SECONDS / 2)
         threads = [threading.Thread(target=repeat, args=(send, ended), daemon=True) for send in senders]
         for thread in threads:
             thread.start()
-        beside = throughput(modest)
+        beside = throughput(SECONDS)
         begun = time.monotonic()
         cluster.run("tenant", "set", "hostile", "--disable")
         disabling = time.monotonic() - begun
@@ -167,7 +186,7 @@ def withstands(programs, name):
         for thread in threads:
             thread.join()
         draining = time.monotonic() - begun
-        alone = (before + throughput(modest)) / 2
+        alone = (before + throughput(SECONDS / 2)) / 2
     share = beside / alone
     print(f"| {name} | {alone:,.0f}/s | {share:.0%} | {disabling:.2f} s | {draining:.1f} s |", flush=True)
     return share >= SHARE_MIN and disabling <= DISABLING_MAX
