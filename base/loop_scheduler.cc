@@ -187,6 +187,8 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     yields_until_ = std::max(yields_until_, state_.clock.now() + std::min(time, kPartyPauseMax));
   }
 
+  bool pauses() const { return std::max(paused_until_, yields_until_) > state_.clock.now(); }
+
   void enqueue(const std::string& user, WaitPoint& step) {
     const auto [line, added] = lines_.try_emplace(user);
     line->second.push_back(&step);
@@ -338,6 +340,11 @@ LoopPayer LoopScheduler::payer(Loop& loop) {
 void LoopScheduler::pause(Loop& loop, LoopPayer payer, Duration time) {
   const auto* party = loop.scheduler_ ? loop.scheduler_->state_->by_hash.find(party_hash(payer)) : nullptr;
   if (party) (*party)->pause(time);
+}
+
+bool LoopScheduler::pauses(Loop& loop, const std::string& party) {
+  const auto* known = loop.scheduler_ ? loop.scheduler_->state_->parties.find(party) : nullptr;
+  return known && (*known)->pauses();
 }
 
 bool LoopScheduler::must_wait(const LoopWork& work) { return work.party && !work.remote && work.party->must_wait(); }

@@ -51,6 +51,8 @@ class LoopScheduler {
   static LoopPayer payer(Loop& loop);
   // As the RemoteStep of such a call has asked for.
   static void pause(Loop& loop, LoopPayer payer, Duration time);
+  // Whether the party has used more than its share of time, and must pause now.
+  static bool pauses(Loop& loop, const std::string& party);
   // Requires that nothing is being charged. Ignores cancellation: many cancelled steps must not run at once either.
   static Task<void> wait_for_turn(const LoopWork& work);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/loop_scheduler.h"
 #include "base/semaphore.h"
 #include "net/wait_queue.h"
 
@@ -86,7 +87,10 @@ class FairQueue::Party {
 
   // A flood that delays the requests of a party must not make it look idle.
   bool active() const { return env_.now() - active_at_ < (running_.empty() ? kActiveFor : 10 * kActiveFor); }
+  // A party with expensive requests wants few at once, but has had its share, and gains nothing if others yield.
+  void note_pause() { paused_at_ = env_.now(); }
   double share_of_others() const {
+    if (paused_at_ > env_.now() - kActiveFor) return kWindowMax;
     const double waiting = std::clamp(occupancy_.at(env_.now()), kShareBesideOne / kShareBesideIdle, 1.0);
     return std::max(demand_ / 2, kShareBesideOne / waiting);
   }
@@ -160,7 +164,7 @@ class FairQueue::Party {
   std::map<std::string, User> users_;         // those with requests that wait
   std::size_t waiting_ = 0;
   std::uint64_t next_ = 0;
-  Instant active_at_;
+  Instant active_at_, paused_at_ = Instant::min();
   Occupancy occupancy_;
   double demand_ = 1;  // the moving average of its requests that run or wait
   double share_ = kWindowMax;
@@ -179,6 +183,7 @@ void FairQueue::compare_parties() {
   const Party* most_modest = nullptr;
   for (const auto& [name, party] : parties_) {
     if (!party->active()) continue;
+    if (LoopScheduler::pauses(env_.loop(), name)) party->note_pause();
     const double share = party->share_of_others();
     second = std::min(second, std::max(least, share));
     if (share < least) most_modest = party.get();

@@ -2,6 +2,7 @@
 //
 // While others are active, a tenant may run half as many requests at once as the most modest of them wants to. It gets
 // more as long as that does not make its own requests slower, since the server then has capacity to spare.
+// It does not yield to one that the LoopScheduler makes pause, which knows tenants by the same names.
 #pragma once
 
 #include <map>

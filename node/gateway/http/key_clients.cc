@@ -184,7 +184,8 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect_in_turn(std::string
                                                                      std::string tenant) {
   const Known* known = known_.find(node::GatewayCredential::key_of(id));
   const std::string user(known && known->key.rights ? known->key.rights->user() : "");
-  CO_ASSIGN_OR_RETURN(net::FairQueue::Turn turn, co_await turns_.enter(tenant, user));
+  const std::string party = tenant.empty() ? tenant : net::share_of_tenant(tenant);
+  CO_ASSIGN_OR_RETURN(net::FairQueue::Turn turn, co_await turns_.enter(party, user));
   CO_ASSIGN_OR_RETURN(auto connected, co_await connect(std::move(id), secret, std::move(tenant)));
   auto both = std::make_shared<std::pair<std::shared_ptr<KeyClient>, net::FairQueue::Turn>>(connected, std::move(turn));
   co_return std::shared_ptr<KeyClient>(std::move(both), connected.get());

@@ -1,6 +1,7 @@
 #include "net/fair_queue.h"
 
 #include "base/bounded_tasks.h"
+#include "base/loop_scheduler.h"
 #include "base/semaphore.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
@@ -43,6 +44,19 @@ std::vector<QueuedLoad> served_by(std::size_t workers, std::vector<QueuedLoad> l
   return loads;
 }
 
+// For five seconds. A commit takes longer beside others, though more of them complete.
+Task<Status> commit_through(Env& env, FairQueue* queue, std::string tenant, Duration pause, int* running, int* done) {
+  for (const Instant until = env.now() + seconds(5); env.now() < until; ++*done) {
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, pause));
+    CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue->enter(tenant));
+    const LoopCharge competes(env.loop(), LoopClient{});
+    const Duration takes = milliseconds(10 + ++*running);
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, takes));
+    --*running;
+  }
+  co_return Status();
+}
+
 TEST_CASE("a tenant that floods a server leaves half of it to another, and to clients of no tenant") {
   for (const char* other : {"modest", ""}) {
     const auto loads = served_by(4, {{"greedy", 200}, {other, 8}});
@@ -59,29 +73,47 @@ TEST_CASE("a tenant uses the capacity that others leave") {
 }
 
 TEST_CASE("a tenant with an occasional request does not hold back a busy one") {
-  // A commit takes longer beside others, though more of them complete.
-  auto commit = [](Env& env, FairQueue* queue, std::string tenant, Duration pause, int* running,
-                   int* done) -> Task<Status> {
-    for (const Instant until = env.now() + seconds(5); env.now() < until; ++*done) {
-      CO_RETURN_IF_ERROR(co_await sleep_for(env, pause));
-      CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue->enter(tenant));
-      const Duration takes = milliseconds(10 + ++*running);
-      CO_RETURN_IF_ERROR(co_await sleep_for(env, takes));
-      --*running;
-    }
-    co_return Status();
-  };
-  auto run = [](Env& env, decltype(commit) client) -> Task<int> {
+  auto run = [](Env& env) -> Task<int> {
     FairQueue queue(env);
     BoundedTasks tasks(env.loop(), 100);
     int running = 0, done = 0, of_other = 0;
-    co_await tasks.start(client(env, &queue, "occasional", milliseconds(200), &running, &of_other));
-    for (int i = 0; i < 16; ++i) co_await tasks.start(client(env, &queue, "busy", Duration(1), &running, &done));
+    co_await tasks.start(commit_through(env, &queue, "occasional", milliseconds(200), &running, &of_other));
+    for (int i = 0; i < 16; ++i)
+      co_await tasks.start(commit_through(env, &queue, "busy", Duration(1), &running, &done));
     const Status ended = co_await tasks.join();
     co_return ended.ok() ? done : 0;
   };
   sim::World world(1);
-  EXPECT(world.run(world.add_machine(), run, commit) > 2400);  // alone 3,077
+  EXPECT(world.run(world.add_machine(), run) > 2400);  // alone 3,077
+}
+
+TEST_CASE("a tenant does not yield to one that has used up its processor time") {
+  struct LongSteps final : StepTimer {
+    void start() override {}
+    Duration stop() override { return milliseconds(20); }
+  };
+  auto compute = [](Env& env, FairQueue* queue, Instant until) -> Task<Status> {
+    while (env.now() < until) {
+      CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue->enter("expensive"));
+      const LoopCharge charge(env.loop(), LoopClient{"expensive", ""});
+      CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(10)));
+    }
+    co_return Status();
+  };
+  auto run = [](Env& env, decltype(compute) other) -> Task<int> {
+    const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<LongSteps>());
+    FairQueue queue(env);
+    BoundedTasks tasks(env.loop(), 100);
+    const Instant until = env.now() + seconds(5);
+    int running = 0, done = 0;
+    co_await tasks.start(other(env, &queue, until));
+    for (int i = 0; i < 16; ++i)
+      co_await tasks.start(commit_through(env, &queue, "busy", Duration(1), &running, &done));
+    const Status ended = co_await tasks.join();
+    co_return ended.ok() ? done : 0;
+  };
+  sim::World world(1);
+  EXPECT(world.run(world.add_machine(), run, compute) > 2900);  // alone 3,077
 }
 
 TEST_CASE("a user that floods a server leaves half of its tenant's share to another user") {
