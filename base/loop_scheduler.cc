@@ -40,6 +40,9 @@ constexpr std::uint64_t kFollowUpCommits = 2;
 constexpr ProcessorShares::Use kCostOfCommit{.time = std::chrono::microseconds(50), .waits = 2};
 // What a request costs beyond this is expensive. Up to it, sharing by the number of requests is fair enough.
 constexpr Duration kOrdinaryCost = milliseconds(1);
+// The excess makes this multiple of the ordinary part expensive, too. Otherwise a flood of requests that cost little
+// more would keep most of its time.
+constexpr int kRevokedPerExcess = 2;
 // What a request waits for is mostly work of other threads and nodes, which do not know whom to charge.
 constexpr Duration kCostOfWait = std::chrono::microseconds(30);
 // ProcessorShares has a lock, so it is told of so much at once.
@@ -62,6 +65,7 @@ struct LoopWork {
   Duration computed{0};    // since it has waited for anything but a turn
   bool continues = false;  // the present step follows another one without such a wait
   Duration ordinary_left = kOrdinaryCost;
+  Duration revocable{0};  // of the ordinary part
   bool remote = false;
 };
 
@@ -159,7 +163,9 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Instant now = state_.latest_at;
     const Duration cost = waited ? step + kCostOfWait : step, ordinary = std::min(cost, work.ordinary_left);
     work.ordinary_left -= ordinary;
-    charge_processors({cost, cost - ordinary, waited}, now);
+    const Duration excess = cost - ordinary, revoked = std::min(kRevokedPerExcess * excess, work.revocable + ordinary);
+    work.revocable += ordinary - revoked;
+    charge_processors({cost, excess + revoked, waited}, now);
     pause_for_excess(
         std::max({overrun() - before, std::min(step, computed - kComputationFree), step - ordinary - kShortStep}), now);
   }

@@ -1,6 +1,7 @@
 #include "base/loop_scheduler.h"
 
 #include "base/deadline.h"
+#include "base/processor_shares.h"
 #include "base/yield.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
@@ -103,6 +104,33 @@ TEST_CASE("a long read for another node never waits, but its payer pauses, howev
   };
   EXPECT(pause_after(1) == Duration(0));
   EXPECT(pause_after(200) > milliseconds(100));
+}
+
+// Returns the requests of ten seconds, while processors are scarce and administrators keep another loop busy.
+Task<int> requests_on_busy_machine(Env& env, int steps) {
+  Duration declared{0};
+  ProcessorShares processors(2, [] { return ThreadTimes{milliseconds(20), milliseconds(20)}; });
+  const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(declared), &processors);
+  int requests = 0;
+  for (const Instant until = env.now() + seconds(10); env.now() < until; ++requests) {
+    const LoopCharge charge(env.loop(), LoopClient{"a", ""});
+    for (int step = 0; step < steps; ++step) {
+      processors.count_uncharged(100, env.now());
+      declared += std::chrono::microseconds(100);
+      const Status slept = co_await sleep_for(env, std::chrono::microseconds(100));
+      EXPECT(slept.ok());
+    }
+  }
+  co_return requests;
+}
+
+TEST_CASE("a request that costs half as much again as an ordinary one is expensive as a whole") {
+  auto requests_of = [](int steps) {
+    sim::World world(1);
+    return world.run(world.add_machine(), [steps](Env& env) { return requests_on_busy_machine(env, steps); });
+  };
+  EXPECT(requests_of(6) > 10'000);
+  EXPECT(requests_of(12) < 500);  // 400 take the part of the machine that a party always gets
 }
 
 TEST_CASE("administrators never pause") {
