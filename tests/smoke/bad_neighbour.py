@@ -83,9 +83,14 @@ def deletions(boss):
     return over_s3(boss, "POST", "/bucket", {"delete": ""}, [f"<Delete>{keys}</Delete>".encode()])
 
 
-def xml(boss):
-    body = b"<CORSConfiguration><CORSRule>" + b"<a/>" * 16000 + b"</CORSRule></CORSConfiguration>"
+def xml(boss, elements=16000):
+    body = b"<CORSConfiguration><CORSRule>" + b"<a/>" * elements + b"</CORSRule></CORSConfiguration>"
     return over_s3(boss, "PUT", "/bucket", {"cors": ""}, [body])
+
+
+def short_xml(boss):
+    """Each request takes less than a millisecond, so that it might pass for an ordinary one."""
+    return xml(boss, 5000)
 
 
 def links(boss):
@@ -131,7 +136,8 @@ def trifles(boss):
     return [lambda send=send: (send(), time.sleep(0.002)) for send in look_ups(boss, BUCKET, 1)]
 
 
-ATTACKS = {each.__name__: each for each in (policies, patterns, deletions, xml, links, deep, wide, versions, parts, trifles)}
+ATTACKS = {each.__name__: each
+           for each in (policies, patterns, deletions, xml, short_xml, links, deep, wide, versions, parts, trifles)}
 
 
 def repeat(send, ended):
