@@ -38,8 +38,10 @@ constexpr std::size_t kLoopPartiesMax = 16'384;
 constexpr std::uint64_t kFollowUpCommits = 2;
 // Replicating and logging a commit, in batches that have no single payer.
 constexpr ProcessorShares::Use kCostOfCommit{.time = std::chrono::microseconds(50), .waits = 2};
-// What a request costs beyond this is expensive. Up to it, sharing by the number of requests is fair enough.
+// What a request costs beyond this is expensive. Ordinary requests are shared by their number.
 constexpr Duration kOrdinaryCost = milliseconds(1);
+// An ordinary request spreads that over many steps. What it computes beyond this without a wait is expensive, too.
+constexpr Duration kOrdinaryComputation = std::chrono::microseconds(200);
 // The excess makes this multiple of the ordinary part expensive, too. Otherwise a flood of requests that cost little
 // more would keep most of its time.
 constexpr int kRevokedPerExcess = 2;
@@ -67,6 +69,17 @@ struct LoopWork {
   Duration ordinary_left = kOrdinaryCost;
   Duration revocable{0};  // of the ordinary part
   bool remote = false;
+
+  bool transfers() const { return ordinary_left > kOrdinaryCost; }
+  // What a step adds to the expensive time of its request. `ordinary` is the part of its cost within kOrdinaryCost.
+  Duration take_expensive(Duration cost, Duration ordinary) {
+    if (transfers()) return Duration(0);
+    const Duration excess = std::max(cost - ordinary, std::min(cost, computed - kOrdinaryComputation));
+    revocable += cost - excess;
+    const Duration revoked = std::min(kRevokedPerExcess * excess, revocable);
+    revocable -= revoked;
+    return excess + revoked;
+  }
 };
 
 struct LoopScheduler::State {
@@ -163,9 +176,7 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Instant now = state_.latest_at;
     const Duration cost = waited ? step + kCostOfWait : step, ordinary = std::min(cost, work.ordinary_left);
     work.ordinary_left -= ordinary;
-    const Duration excess = cost - ordinary, revoked = std::min(kRevokedPerExcess * excess, work.revocable + ordinary);
-    work.revocable += ordinary - revoked;
-    charge_processors({cost, excess + revoked, waited}, now);
+    charge_processors({cost, work.take_expensive(cost, ordinary), waited}, now);
     pause_for_excess(
         std::max({overrun() - before, std::min(step, computed - kComputationFree), step - ordinary - kShortStep}), now);
   }

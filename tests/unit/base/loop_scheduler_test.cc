@@ -107,7 +107,7 @@ TEST_CASE("a long read for another node never waits, but its payer pauses, howev
 }
 
 // Returns the requests of ten seconds, while processors are scarce and administrators keep another loop busy.
-Task<int> requests_on_busy_machine(Env& env, int steps) {
+Task<int> requests_on_busy_machine(Env& env, int steps, Duration each) {
   Duration declared{0};
   ProcessorShares processors(2, [] { return ThreadTimes{milliseconds(20), milliseconds(20)}; });
   const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(declared), &processors);
@@ -116,21 +116,26 @@ Task<int> requests_on_busy_machine(Env& env, int steps) {
     const LoopCharge charge(env.loop(), LoopClient{"a", ""});
     for (int step = 0; step < steps; ++step) {
       processors.count_uncharged(100, env.now());
-      declared += std::chrono::microseconds(100);
-      const Status slept = co_await sleep_for(env, std::chrono::microseconds(100));
-      EXPECT(slept.ok());
+      declared += each;
+      const Status slept = co_await sleep_for(env, each);
+      if (!slept.ok()) co_return 0;
     }
   }
   co_return requests;
 }
 
+int requests_of(int steps, Duration each) {
+  sim::World world(1);
+  return world.run(world.add_machine(), [=](Env& env) { return requests_on_busy_machine(env, steps, each); });
+}
+
 TEST_CASE("a request that costs half as much again as an ordinary one is expensive as a whole") {
-  auto requests_of = [](int steps) {
-    sim::World world(1);
-    return world.run(world.add_machine(), [steps](Env& env) { return requests_on_busy_machine(env, steps); });
-  };
-  EXPECT(requests_of(6) > 10'000);
-  EXPECT(requests_of(12) < 500);  // 400 take the part of the machine that a party always gets
+  EXPECT(requests_of(6, std::chrono::microseconds(100)) > 10'000);
+  EXPECT(requests_of(12, std::chrono::microseconds(100)) < 500);  // 400 take what a party always gets
+}
+
+TEST_CASE("a request is expensive if it computes in one step what an ordinary one does in all") {
+  EXPECT(requests_of(1, std::chrono::microseconds(600)) < 1300);  // 1,000 take what a party always gets
 }
 
 TEST_CASE("administrators never pause") {
