@@ -106,22 +106,32 @@ TEST_CASE("a long read for another node never waits, but its payer pauses, howev
   EXPECT(pause_after(200) > milliseconds(100));
 }
 
-// Returns the requests of ten seconds, while processors are scarce and administrators keep another loop busy.
+// For ten seconds, while processors are scarce and administrators keep another loop busy.
 Task<int> requests_on_busy_machine(Env& env, int steps, Duration each) {
-  Duration declared{0};
-  ProcessorShares processors(2, [] { return ThreadTimes{milliseconds(20), milliseconds(20)}; });
-  const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(declared), &processors);
-  int requests = 0;
-  for (const Instant until = env.now() + seconds(10); env.now() < until; ++requests) {
-    const LoopCharge charge(env.loop(), LoopClient{"a", ""});
-    for (int step = 0; step < steps; ++step) {
-      processors.count_uncharged(100, env.now());
-      declared += each;
-      const Status slept = co_await sleep_for(env, each);
-      if (!slept.ok()) co_return 0;
+  struct Client {
+    Env& env;
+    ProcessorShares processors{2, [] { return ThreadTimes{milliseconds(20), milliseconds(20)}; }};
+    Duration declared{0};
+    int requests = 0;
+
+    Task<void> send(int count, Duration time) {
+      for (const Instant until = env.now() + seconds(10); env.now() < until; ++requests) {
+        const LoopCharge charge(env.loop(), LoopClient{"a", ""});
+        for (int step = 0; step < count; ++step) {
+          processors.count_uncharged(100, env.now());
+          declared += time;
+          const Status slept = co_await sleep_for(env, time);
+          if (!slept.ok()) co_return;
+        }
+      }
     }
-  }
-  co_return requests;
+  } client{env};
+  const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(client.declared),
+                                &client.processors);
+  TaskGroup tasks(env.loop());
+  tasks.spawn(client.send(steps, each));
+  co_await tasks.join();
+  co_return client.requests;
 }
 
 int requests_of(int steps, Duration each) {
