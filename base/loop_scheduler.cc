@@ -42,6 +42,9 @@ constexpr ProcessorShares::Use kCostOfCommit{.time = std::chrono::microseconds(5
 constexpr Duration kOrdinaryCost = milliseconds(1);
 // An ordinary request spreads that over many steps. What it computes beyond this without a wait is expensive, too.
 constexpr Duration kOrdinaryComputation = std::chrono::microseconds(200);
+// Page faults and cache misses make some ordinary steps as long. So that holds only while such steps take most of the
+// time of a party, on average over so much of it.
+constexpr Duration kLongStepsAveraged = milliseconds(50);
 // The excess makes this multiple of the ordinary part expensive, too. Otherwise a flood of requests that cost little
 // more would keep most of its time.
 constexpr int kRevokedPerExcess = 2;
@@ -72,9 +75,10 @@ struct LoopWork {
 
   bool transfers() const { return ordinary_left > kOrdinaryCost; }
   // What a step adds to the expensive time of its request. `ordinary` is the part of its cost within kOrdinaryCost.
-  Duration take_expensive(Duration cost, Duration ordinary) {
+  Duration take_expensive(Duration cost, Duration ordinary, bool mostly_long) {
     if (transfers()) return Duration(0);
-    const Duration excess = std::max(cost - ordinary, std::min(cost, computed - kOrdinaryComputation));
+    const Duration too_long = mostly_long ? std::min(cost, computed - kOrdinaryComputation) : Duration(0);
+    const Duration excess = std::max(cost - ordinary, too_long);
     revocable += cost - excess;
     const Duration revoked = std::min(kRevokedPerExcess * excess, revocable);
     revocable -= revoked;
@@ -176,7 +180,9 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Instant now = state_.latest_at;
     const Duration cost = waited ? step + kCostOfWait : step, ordinary = std::min(cost, work.ordinary_left);
     work.ordinary_left -= ordinary;
-    charge_processors({cost, work.take_expensive(cost, ordinary), waited}, now);
+    const double is_long = computed > kOrdinaryComputation ? 1 : 0;
+    long_share_ += (is_long - long_share_) * std::min(to_seconds(cost) / to_seconds(kLongStepsAveraged), 1.0);
+    charge_processors({cost, work.take_expensive(cost, ordinary, long_share_ > 0.5), waited}, now);
     pause_for_excess(
         std::max({overrun() - before, std::min(step, computed - kComputationFree), step - ordinary - kShortStep}), now);
   }
@@ -300,6 +306,7 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   std::uint64_t counted_uncharged_;
   Instant counted_at_;
   double of_others_ = 0;
+  double long_share_ = 0;  // of its recent time, in steps beyond kOrdinaryComputation
   Duration slice_ = kTimeSliceMin, used_{0};
   Instant paused_until_ = Instant::min();           // for others on this loop
   Instant paid_until_ = Instant::min();             // for others in this process

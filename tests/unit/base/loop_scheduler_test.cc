@@ -107,20 +107,21 @@ TEST_CASE("a long read for another node never waits, but its payer pauses, howev
 }
 
 // For ten seconds, while processors are scarce and administrators keep another loop busy.
-Task<int> requests_on_busy_machine(Env& env, int steps, Duration each) {
+Task<int> requests_on_busy_machine(Env& env, int steps, Duration each, int trifles) {
   struct Client {
     Env& env;
     ProcessorShares processors{2, [] { return ThreadTimes{milliseconds(20), milliseconds(20)}; }};
     Duration declared{0};
     int requests = 0;
 
-    Task<void> send(int count, Duration time) {
+    Task<void> send(int count, Duration time, int cheap) {
       for (const Instant until = env.now() + seconds(10); env.now() < until; ++requests) {
         const LoopCharge charge(env.loop(), LoopClient{"a", ""});
         for (int step = 0; step < count; ++step) {
           processors.count_uncharged(100, env.now());
-          declared += time;
-          const Status slept = co_await sleep_for(env, time);
+          const Duration used = requests % (cheap + 1) == 0 ? time : std::chrono::microseconds(100);
+          declared += used;
+          const Status slept = co_await sleep_for(env, used);
           if (!slept.ok()) co_return;
         }
       }
@@ -129,14 +130,15 @@ Task<int> requests_on_busy_machine(Env& env, int steps, Duration each) {
   const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(client.declared),
                                 &client.processors);
   TaskGroup tasks(env.loop());
-  tasks.spawn(client.send(steps, each));
+  tasks.spawn(client.send(steps, each, trifles));
   co_await tasks.join();
   co_return client.requests;
 }
 
-int requests_of(int steps, Duration each) {
+// `trifles`: so many requests with short steps follow each one.
+int requests_of(int steps, Duration each, int trifles = 0) {
   sim::World world(1);
-  return world.run(world.add_machine(), [=](Env& env) { return requests_on_busy_machine(env, steps, each); });
+  return world.run(world.add_machine(), [=](Env& env) { return requests_on_busy_machine(env, steps, each, trifles); });
 }
 
 TEST_CASE("a request that costs half as much again as an ordinary one is expensive as a whole") {
@@ -146,6 +148,10 @@ TEST_CASE("a request that costs half as much again as an ordinary one is expensi
 
 TEST_CASE("a request is expensive if it computes in one step what an ordinary one does in all") {
   EXPECT(requests_of(1, std::chrono::microseconds(600)) < 1300);  // 1,000 take what a party always gets
+}
+
+TEST_CASE("occasional long steps do not make a party expensive") {
+  EXPECT(requests_of(1, std::chrono::microseconds(600), 10) > 65'000);  // 68,750 without a pause
 }
 
 TEST_CASE("administrators never pause") {
