@@ -321,10 +321,13 @@ class Search {
              std::uint64_t mode) const {
     const std::size_t found = entry(state, i, which, directory);
     if (is_directory(state, found)) return false;
-    if (found != 0) {
+    if (operations_[i].kind == Kind::write) {
       state.nodes[found].value = value;
       return true;
     }
+    // A new file takes the name. Other names keep the old one.
+    if (found != 0) mode = state.nodes[found].mode;
+    if (found != 0) remove(state, found);
     Node& made = state.nodes[i + 1];
     made.value = value;
     made.mode = mode;
