@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "chunker/salt.h"
 
 namespace vnetfs::chunker {
 namespace {
@@ -55,6 +56,19 @@ Status validate(const Manifest& manifest) {
 }
 
 void Manifest::update_etag() { etag = etag_from(hash_of(*this)); }
+
+Etag Manifest::file_etag() const {
+  if (!only_chunk_of(*this)) return etag;
+  Manifest unsalted = *this;
+  std::fill_n(unsalted.records.front().begin() + kSaltOffset, sizeof(std::uint64_t), 0);
+  return etag_from(hash_of(unsalted));
+}
+
+std::optional<ChunkId> only_chunk_of(const Manifest& manifest) {
+  if (manifest.level > 0 || manifest.records.size() != 1) return std::nullopt;
+  const Result<Extent> extent = decode_extent(manifest.records.front());
+  return extent.ok() && !extent->is_hole() ? std::optional(extent->chunk) : std::nullopt;
+}
 
 Etag etag_of_inline(ByteView content) { return etag_from(sha256(content)); }
 

@@ -27,7 +27,7 @@ inline constexpr std::size_t kNodeSizeMax = kNodeHeaderSize + kNodeRecordsMax * 
 static_assert(kRootRecordsMax * kRecordSize <= 4 * kKiB, "a manifest root must fit into an inode");
 static_assert(kNodeSizeMax <= kChunkSizeMax);
 
-// Identifies the content: files with equal extents have equal ETags.
+// Identifies a list of extents, or a content.
 using Etag = std::array<std::uint8_t, 16>;
 
 struct Manifest {
@@ -42,6 +42,8 @@ struct Manifest {
   Manifest() { update_etag(); }
   // Updates the ETag. Must be called after changing any field above it.
   void update_etag();
+  // The ETag of a file with these extents. The salt of a single chunk depends on the directory, and is left out.
+  Etag file_etag() const;
 
   bool operator==(const Manifest&) const = default;
   VORTEX_FIELDS(version, level, size, records, holes, etag)
@@ -50,6 +52,9 @@ struct Manifest {
 // Checks what decoding does not. Returns `damaged` or `unsupported_version`. Required for every manifest that was
 // received or read.
 Status validate(const Manifest& manifest);
+
+// The chunk of a manifest that has a single extent; otherwise, or if that is a hole, nothing.
+std::optional<ChunkId> only_chunk_of(const Manifest& manifest);
 
 // The ETag of a file whose content is stored inline.
 Etag etag_of_inline(ByteView content);

@@ -401,7 +401,10 @@ Task<Status> forge_layout(FullClient& root, LimitedClient& editor, Attacks& atta
   // Too large to be stored inline.
   for (std::uint64_t at = 1000; at < 1200; at += 2) layout.patched.push_back({at, at + 1});
   net::ReadFilePartRequest request{.layout = encode(layout), .length = 100};
-  CO_RETURN_IF_ERROR(co_await store(editor.end, "/open/layout", request.layout));
+  node::MemorySource bytes(request.layout);
+  node::StoreOptions recorded;
+  recorded.replicas = 3;  // a direct upload would give the id a salt
+  CO_RETURN_IF_ERROR(co_await editor.end.storer.store("/open/layout", bytes, recorded));
   CO_ASSIGN_OR_RETURN(const node::OpenedFile stored, co_await editor.end.files.open("/open/layout", kAccessTimeout));
   const ChunkId id = node::FileLayout::id_of(request.layout);
   const std::optional<net::ChunkToken> token = editor.end.session.tokens()->find(id);

@@ -163,6 +163,11 @@ node::SessionOptions session_options(const ClusterPlan& plan, const node::Access
   return options;
 }
 
+Task<Result<ChunkId>> chunk_of_file(node::MetadataClient& files, std::string path, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const node::OpenedFile file, co_await files.open(std::move(path), timeout));
+  co_return only_chunk_of(file.inode.manifest.value()).value();
+}
+
 FullClient::FullClient(Env& environment, const ClusterPlan& plan, node::AccessKeyText key)
     : env(environment),
       session(env, session_options(plan, key)),

@@ -92,6 +92,9 @@ Machine& start_copy(World& world, const ClusterPlan& plan, const Backup& drive);
 // How a client with this key reaches the cluster.
 node::SessionOptions session_options(const ClusterPlan& plan, const node::AccessKeyText& key);
 
+// The id of the only chunk of a file.
+Task<Result<ChunkId>> chunk_of_file(node::MetadataClient& files, std::string path, Duration timeout);
+
 struct FullClient {
   FullClient(Env& environment, const ClusterPlan& plan, node::AccessKeyText key);
   Env& env;

@@ -23,6 +23,7 @@ constexpr Duration kReclaimedWithin = std::chrono::hours(3);
 struct Attempt {
   std::string name;
   ByteVector large, small;
+  bool direct = false;  // the upload has no record
   bool large_stored = false, small_stored = false, ended = false;
   std::string unhelpful;  // an error that does not help the user
 };
@@ -41,9 +42,11 @@ bool is_helpful(const Error& error) {
   }
 }
 
-Task<Status> put(FullClient& client, std::string name, ByteView content) {
-  node::MemorySource source(content);
+Task<Status> put(FullClient& client, std::string name, ByteView content, bool direct = false) {
+  node::MemorySource bytes(content);
+  node::ByteSource& source = bytes;
   node::StoreOptions options;
+  if (direct) options.expected_bytes = content.size();
   options.change = client.names.change(kVictimTimeout);
   options.record_timeout = kVictimTimeout;
   auto stored = co_await client.storer.store(std::move(name), source, std::move(options));
@@ -63,7 +66,7 @@ Task<Result<ByteVector>> get(FullClient& client, std::string name) {
 Task<void> work(FullClient& client, Attempt& attempt) {
   Status connected = co_await client.session.connect(kVictimTimeout);
   Status large = connected;
-  if (large.ok()) large = co_await put(client, attempt.name + "-large", attempt.large);
+  if (large.ok()) large = co_await put(client, attempt.name + "-large", attempt.large, attempt.direct);
   attempt.large_stored = large.ok();
   Status small = connected;
   if (small.ok()) small = co_await put(client, attempt.name + "-small", attempt.small);
@@ -72,7 +75,7 @@ Task<void> work(FullClient& client, Attempt& attempt) {
     if (!status.ok() && !is_helpful(status.error())) attempt.unhelpful = status.error().to_string();
   if (attempt.large_stored) {
     // Storing the same bytes again finds the existing chunks, and a fetch passes the remaining kill points.
-    (void)(co_await put(client, attempt.name + "-again", attempt.large)).ok();
+    (void)(co_await put(client, attempt.name + "-again", attempt.large, attempt.direct)).ok();
     auto fetched = co_await get(client, attempt.name + "-large");
     bool other = fetched.ok() && *fetched != attempt.large;
     bool unhelpful = !fetched.ok() && !is_helpful(fetched.error());
@@ -131,6 +134,9 @@ void end_at(Run& run, World& world, Dice& dice, const ClusterPlan& plan, const n
   attempt->name = "/" + std::to_string(world.now().count());
   attempt->large = some_bytes(dice, node::kCodedBytesMin);
   attempt->small = some_bytes(dice, 500);
+  using namespace node::kill_points;
+  constexpr std::array kOnlyWithRecord = {kUploadOpened, kCopiesAdded, kConfirming, kClientRecorded};
+  attempt->direct = dice.one_in(2) && std::ranges::count(kOnlyWithRecord, point) == 0;
   armed_point->reached = false;
   armed_point->armed = std::string(point);
   Machine& machine = world.add_machine("client at " + std::string(point));

@@ -367,7 +367,7 @@ class CodingStory : Story {
     point_->armed = node::kill_points::kConversionStaged;
     std::size_t damaged = 0;
     point_->instead = [&] {
-      for (FleetNode* node : fleet().all()) damaged += damage_shards(*node, first_chunk());
+      for (FleetNode* node : fleet().all()) damaged += damage_shards(*node, shared_.first_chunk);
     };
     if (!change_code() || !perform(await_conversion)) return false;
     *point_ = {};
@@ -381,15 +381,15 @@ class CodingStory : Story {
   bool damage_stripe() {
     const auto first = static_cast<int>(dice_.below(shared_.code.data + 1u));
     for (int index = first; index < first + shared_.code.parity; ++index)
-      run_.measure("damaged_shards", damage_shards(holder_of_shard(index), first_chunk()));
+      run_.measure("damaged_shards", damage_shards(holder_of_shard(index), shared_.first_chunk));
     return perform(fetch_all_files) && settle();
   }
 
   bool falsify(int index) {
     shared_.falsified_shard = index;
     run_.measure("wrong_shards", 1);
-    const Status planted =
-        falsify_shard(holder_of_shard(index), first_chunk(), node::shard_form(shared_.first_stripe->layout, index));
+    const Status planted = falsify_shard(holder_of_shard(index), shared_.first_chunk,
+                                         node::shard_form(shared_.first_stripe->layout, index));
     return run_.expect(planted.ok(), FailureKind::liveness, "cannot falsify a shard") && perform(check_when_healthy);
   }
 
@@ -402,7 +402,7 @@ class CodingStory : Story {
     if (!falsify(last)) return;
     const Nodes down = dice_.one_in(2) ? Nodes{&holder_of_shard(last)} : Nodes();
     run_.measure(down.empty() ? "scrubs_beside_damage" : "scrubs_beside_outage", 1);
-    if (down.empty()) damage_shards(holder_of_shard(0), first_chunk());
+    if (down.empty()) damage_shards(holder_of_shard(0), shared_.first_chunk);
     fleet().switch_off(down);
     if (!perform(start_scrub)) return;
     world_.run_for(seconds(10));
@@ -427,7 +427,6 @@ class CodingStory : Story {
     return join(shared_.to_drain);
   }
 
-  ChunkId first_chunk() const { return sha256(shared_.files.front()); }
   FleetNode& holder_of_shard(int index) {
     const node::Stripe& stripe = *shared_.first_stripe;
     const auto holder = std::ranges::find(stripe.shards, node::shard_form(stripe.layout, index), &node::Holder::shard);

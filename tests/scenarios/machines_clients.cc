@@ -55,6 +55,7 @@ Task<Status> store_file(remote::Remote& at, Shared& shared) {
   const Duration begun = shared.fleet.world().now();
   auto stored = co_await storer.store(path, source, options);
   if (!stored.ok()) co_return std::move(stored).error().with_context("store " + path);
+  if (shared.files.empty() && stored->manifest) shared.first_chunk = only_chunk_of(*stored->manifest).value();
   shared.files.push_back(content);
   if (shared.codable_files) co_return Status();
   const std::size_t machines = per_domain(shared.fleet.holding(content, begun), kMachine).size();

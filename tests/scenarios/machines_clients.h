@@ -29,6 +29,7 @@ struct Shared {
   bool codable_files = false;  // the first file, and some of the others
   chunker::CodePolicy code;
   std::string policy_path = "/";
+  ChunkId first_chunk;                       // of the first file
   std::optional<node::Stripe> first_stripe;  // of the first file, at the last check
   int falsified_shard = -1;                  // of that stripe; it may stay wrong until a scrub
   bool scrub_started = false;

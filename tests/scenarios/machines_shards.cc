@@ -9,8 +9,10 @@ namespace vnetfs::sim::failure_domains {
 
 namespace {
 
-Task<Status> compare_shards(remote::Remote& at, const Shared& shared, std::size_t file, node::Stripe stripe) {
-  const auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(shared.files[file]), {chunker::Compression::lz4});
+Task<Status> compare_shards(remote::Remote& at, const Shared& shared, std::size_t file, ChunkId id,
+                            node::Stripe stripe) {
+  auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(shared.files[file]), {chunker::Compression::lz4});
+  chunk.id = id;  // with its salt
   const std::vector<Buffer> shards = chunker::make_shards(stripe.layout.code, chunk.id, chunk.stored);
   std::set<int> indexes;
   for (const node::Holder& holder : stripe.shards) {
@@ -83,7 +85,8 @@ Task<Status> try_converted(remote::Remote& at, Shared& shared) {
     if (shared.files[number].size() < node::kCodedBytesMin ||
         (shared.policy_path != "/" && shared.policy_path != directory))
       continue;
-    const std::vector<ChunkId> chunk(1, sha256(shared.files[number]));
+    std::vector<ChunkId> chunk(1);
+    CO_ASSIGN_OR_RETURN(chunk.front(), co_await chunk_of_file(at.files, directory + "/file", kRequestTimeout));
     CO_ASSIGN_OR_RETURN(const auto records, co_await at.files.find_chunks(chunk, kRequestTimeout));
     const std::optional<node::ChunkRecord>& record = records.at(0);
     if (!record || !record->readable()) co_return Error(Code::damaged, "the chunk of " + directory + " is lost");
@@ -94,7 +97,7 @@ Task<Status> try_converted(remote::Remote& at, Shared& shared) {
       co_return Error(Code::busy, directory + " has the code " + to_string(code) + " and " +
                                       std::to_string(record->holders.size()) + " copies, not " +
                                       to_string(shared.code));
-    if (record->stripe) CO_RETURN_IF_ERROR(co_await compare_shards(at, shared, number, *record->stripe));
+    if (record->stripe) CO_RETURN_IF_ERROR(co_await compare_shards(at, shared, number, chunk.front(), *record->stripe));
   }
   co_return Status();
 }

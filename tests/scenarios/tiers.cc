@@ -88,7 +88,9 @@ Task<Status> keep_reading(FullClient& client, Shared& shared) {
 
 Task<Status> are_in(std::string wanted, FullClient& client, Shared& shared) {
   std::vector<ChunkId> chunks;
-  for (const ByteVector& content : shared.files) chunks.push_back(sha256(content));
+  for (std::size_t file = 0; file < shared.files.size(); ++file) {
+    CO_ASSIGN_OR_RETURN(chunks.emplace_back(), co_await chunk_of_file(client.files, path_of(file), kAskTimeout));
+  }
   CO_ASSIGN_OR_RETURN(const auto records, co_await client.files.find_chunks(chunks, kAskTimeout));
   const bool cold = wanted == "cold";
   for (const auto& record : records) {

@@ -187,7 +187,7 @@ Task<Status> take_snapshot(FullClient& at, State& state) {
   for (std::size_t i = 0; i < kSnapshotFiles; ++i) {
     const std::string path = state.snapshot_of + "/old" + std::to_string(i);
     CO_RETURN_IF_ERROR(co_await store_file(at, path, path));
-    state.snapshot_files[path] = sha256(as_bytes(path));
+    CO_ASSIGN_OR_RETURN(state.snapshot_files[path], co_await chunk_of_file(at.files, path, kRequest));
   }
   auto taken = co_await at.names.create_snapshot(state.snapshot_of, "before", kRequest);
   if (!taken.ok() && !taken.is(Code::exists)) co_return taken.error();

@@ -173,6 +173,7 @@ Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std:
   node::StoreOptions options;
   options.attributes = entry.inode.attributes;
   options.replicas = replicas;
+  options.expected_bytes = entry.inode.size;
   options.change = to_.names.change(to_.timeout);
   options.change.only_if.absent = !replaced;
   options.change.only_if.version = replaced;

@@ -119,6 +119,7 @@ Task<Status> store_file(Remote& to, std::string source, std::string path, StoreP
     auto xattrs = xattrs_of(source);
     if (!xattrs.ok()) co_return done.unreadable(xattrs.error());
     options.attributes = imported_attributes(about, std::move(*xattrs), path);
+    if (S_ISREG(about.st_mode) && about.st_size > 0) options.expected_bytes = static_cast<std::uint64_t>(about.st_size);
   }
   DescriptorSource file(to.env, std::move(*descriptor));
   CountedSource bytes(file, done.progress);

@@ -151,6 +151,7 @@ Task<Status> Run::store(std::uint64_t index) {
   options.attributes.modified = on_.env.clock().wall_now().time_since_epoch().count();
   options.record_timeout = on_.timeout;
   options.change = on_.names.change(on_.timeout);
+  options.expected_bytes = size_;
   node::Storer storer(on_.env, on_.files, on_.holders);
   CO_ASSIGN_OR_RETURN(const auto stored, co_await storer.store(name(index), source, options));
   load_.add_bytes(stored.size);

@@ -87,7 +87,7 @@ class ChunkAnalysis {
     Manifest manifest = builder_.finish();
     count_nodes();
     report_.manifest_bytes += encode(manifest).size();
-    report_.etag = to_hex(manifest.etag);
+    report_.etag = to_hex(manifest.file_etag());
     return std::move(report_);
   }
 

@@ -225,7 +225,7 @@ Task<Result<std::optional<Inode>>> copy_content(MirrorLink& link, const OpenedFi
   if (!manifest.ok() && !copy.too_large()) co_return manifest.error();
   if (!manifest.ok()) present.reset();
   if (!manifest.ok() ||
-      (present && present->etag == manifest->etag && is_same_object(present->attributes, attributes))) {
+      (present && present->etag == manifest->file_etag() && is_same_object(present->attributes, attributes))) {
     CO_RETURN_IF_ERROR(co_await link.to.files.abort_upload(upload.upload, link.to.timeout));
     co_return present;
   }

@@ -70,8 +70,16 @@ Task<Status> RemoteHolders::await_bandwidth(std::size_t bytes) {
 
 Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                          Duration timeout) {
-  net::PutChunkRequest request{.id = chunk, .form = form};
-  if (own.vouch) request.voucher = own.vouch(chunk);
+  return put(node, {.id = chunk, .form = form}, std::move(stored), timeout);
+}
+
+Task<Result<Receipt>> RemoteHolders::put_and_sync(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                                  Duration timeout) {
+  return put(node, {.id = chunk, .form = form, .sync = true}, std::move(stored), timeout);
+}
+
+Task<Result<Receipt>> RemoteHolders::put(NodeId node, net::PutChunkRequest request, Buffer stored, Duration timeout) {
+  if (own.vouch) request.voucher = own.vouch(request.id);
   if (own.put && node == own.id) {
     auto response = co_await own.put(request, stored, timeout);
     if (response.ok()) co_return response->receipt;

@@ -53,6 +53,8 @@ class RemoteHolders final : public ChunkHolders {
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<std::vector<Receipt>>> put_and_relay(NodeId node, net::PutChunkRequest request, Buffer stored,
                                                    Duration timeout) override;
+  Task<Result<Receipt>> put_and_sync(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                     Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout) override;
   Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
@@ -73,6 +75,7 @@ class RemoteHolders final : public ChunkHolders {
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);
 
  private:
+  Task<Result<Receipt>> put(NodeId node, net::PutChunkRequest request, Buffer stored, Duration timeout);
   Task<Result<HeldBytes>> get(NodeId node, net::ReadChunkRequest request, Duration timeout);
   // Repeats the call while the node cannot check our access key, as during an election, or is too busy to sync.
   template <class Method>

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/backoff.h"
+#include "dht/partition/key_space.h"
 #include "node/model/access/file_handle.h"
 #include "node/model/protocol/refer_time.h"
 
@@ -15,6 +16,7 @@ constexpr Duration kRetryPauseMin = milliseconds(8), kRetryPauseMax = millisecon
 // Whether an earlier attempt, which may still be on its way, could succeed although this one was refused: the names
 // may change again before it arrives. Versions never return.
 bool may_succeed_later(const Change& change, const Error& refusal) {
+  if (refusal.is(Code::forgotten)) return true;
   return refusal.is(Code::precondition_failed) ? !change.only_if.version : depends_on_names(refusal);
 }
 
@@ -177,6 +179,20 @@ Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, s
   // If the request is executed twice, the garbage collector aborts the unused upload.
   CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await call<net::OpenUpload>(std::move(request), true, timeout));
   CO_RETURN_IF_ERROR(validate(opened.policy));
+  co_return opened;
+}
+
+Task<Result<OpenedUpload>> RemoteMetadataClient::open_direct(std::string path, UploadKind kind, bool fresh,
+                                                             Duration timeout) {
+  if (fresh) places_.forget(path);
+  if (const OpenedUpload* known = places_.find(path, env_.now())) co_return *known;
+  net::OpenUploadRequest request{.path = path, .kind = kind};
+  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await call<net::OpenUpload>(std::move(request), true, timeout));
+  CO_RETURN_IF_ERROR(validate(opened.policy));
+  const std::optional<DirectPlace>& place = opened.direct;
+  if (!place || !dht::valid_partition_count(place->partitions) || place->partition >= place->partitions)
+    co_return Error(Code::bad_message, "the response names no partition for the chunk");
+  places_.put(path, opened, env_.now());
   co_return opened;
 }
 

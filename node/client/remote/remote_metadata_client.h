@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "net/peers.h"
+#include "node/client/remote/direct_places.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/lookup_messages.h"
@@ -89,6 +90,7 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<OpenedFile>> open_again(std::string path, ChunkId refused, Duration timeout) override;
   Task<Result<Inode>> store_small(std::string path, ByteVector content, Attributes attributes, Change change) override;
   Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
+  Task<Result<OpenedUpload>> open_direct(std::string path, UploadKind kind, bool fresh, Duration timeout) override;
   Task<Status> renew_upload(UploadKey upload, Duration timeout) override;
   Task<Status> add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) override;
   Task<Status> refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) override;
@@ -129,6 +131,7 @@ class RemoteMetadataClient final : public MetadataClient {
   Env& env_;
   net::Peers& peers_;
   NodeSelector& selector_;
+  DirectPlaces places_;
 };
 
 template <class Method>

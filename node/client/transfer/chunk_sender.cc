@@ -27,7 +27,8 @@ Duration pause_for_tenant_space(Duration waited) {
 
 // Errors after which the same node may accept the chunk a moment later.
 bool for_now(const Error& error) {
-  return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::closed) || error.is(Code::timed_out);
+  return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::closed) || error.is(Code::timed_out) ||
+         error.is(Code::forgotten);
 }
 
 bool has_node(const std::vector<Receipt>& receipts, const NodeId& node) {
@@ -88,6 +89,15 @@ class SyncRound {
 
 }  // namespace
 
+SendOptions SendOptions::for_upload(const OpenedUpload& upload) const {
+  SendOptions options = *this;
+  options.copies = upload.policy.copies();
+  options.code = upload.policy.chunks.code;
+  options.storage_class = upload.policy.classes.at(0);
+  options.required = upload.required;
+  return options;
+}
+
 // One attempt to stage a chunk on several owners at once, with substitutes for those that fail or are slow.
 struct ChunkSender::Race {
   explicit Race(Loop& loop) : changed(loop) {}
@@ -125,9 +135,11 @@ Task<Result<Receipt>> ChunkSender::send_one(NodeId node, const PendingChunk& pen
     if (touched.ok()) ++stats_.copies_found;
     if (touched.ok() || !touched.is(Code::not_found)) co_return touched;
   }
-  auto put = co_await holders_.put(node, pending.chunk, pending.form, pending.stored, options_.put_timeout);
+  const auto send = options_.sync_each ? &ChunkHolders::put_and_sync : &ChunkHolders::put;
+  auto put = co_await (holders_.*send)(node, pending.chunk, pending.form, pending.stored, options_.put_timeout);
   if (put.ok()) {
-    ++(put->checked ? stats_.copies_found : stats_.copies_sent);
+    // A durable copy may have been checked although it is new.
+    ++(put->checked && !put->durable ? stats_.copies_found : stats_.copies_sent);
     stats_.bytes_sent += size;
   }
   co_return put;
@@ -344,7 +356,10 @@ Task<void> ChunkSender::sync_round(std::vector<std::unique_ptr<PendingChunk>>& p
   // Grouped by node and boot epoch: a node refuses to sync copies that it staged before a restart.
   std::map<std::pair<NodeId, std::uint64_t>, std::vector<Receipt>> staged;
   for (auto& pending : pending_chunks) {
-    for (Receipt& receipt : pending->staged) staged[{receipt.node, receipt.copy.epoch}].push_back(receipt);
+    for (Receipt& receipt : pending->staged) {
+      auto& list = receipt.durable ? pending->durable : staged[{receipt.node, receipt.copy.epoch}];
+      list.push_back(std::move(receipt));
+    }
     pending->staged.clear();
   }
   std::vector<std::vector<Receipt>> durable(staged.size());

@@ -33,8 +33,11 @@ struct SendOptions {
   // Chunks of at least this size are only sent after asking whether the node has them. Smaller ones are sent at once,
   // which takes no longer than asking.
   std::size_t probe_from = 64 * kKiB;
+  bool sync_each = false;  // holders sync each copy when they get it, instead of once for a batch
 
   SendOptions() {}
+  // These options, with the code and the numbers of copies of an upload.
+  SendOptions for_upload(const OpenedUpload& upload) const;
   std::size_t shards() const { return std::size_t(code.data) + code.parity; }
 };
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "node/client/transfer/direct_upload.h"
 #include "node/client/transfer/joined_ranges.h"
 #include "node/model/protocol/kill_points.h"
 
@@ -13,10 +14,11 @@ namespace vnetfs::node {
 namespace {
 
 // Fails if a condition does not hold already, so that no data is sent in vain. The commit checks it again.
-Task<Status> check_early(MetadataClient& files, std::string path, Precondition only_if, Duration timeout) {
-  auto file = co_await files.open(std::move(path), timeout);
+Task<Status> check_early(MetadataClient& files, std::string path, const StoreOptions& options) {
+  if (!options.change.only_if.any() || options.change.is_retry) co_return Status();
+  auto file = co_await files.open(std::move(path), options.record_timeout);
   if (!file.ok()) co_return Status();
-  co_return check(only_if, file->inode);
+  co_return check(options.change.only_if, file->inode);
 }
 
 // The bytes of several ranges, one after the other.
@@ -64,8 +66,19 @@ Task<Result<Inode>> Storer::store(std::string path, ByteSource& source, StoreOpt
     // The directory's policy does not allow inline content of this size.
     if (!stored.is(Code::too_large)) co_return stored;
   }
+  CO_RETURN_IF_ERROR(co_await check_early(files_, path, options));
+  DirectUpload direct(env_, files_, holders_, options);
+  auto stored = co_await direct.store(path, prefix, source);
+  stats_ = direct.stats();
+  if (!stored.ok()) co_return stored.error();
+  if (*stored) co_return std::move(**stored);
   AddContent add = [&prefix, &source](UploadRun& run) { return run.add_all(std::move(prefix), source, 0); };
   co_return co_await upload(std::move(path), std::move(add), std::move(options), std::nullopt);
+}
+
+Task<Result<Inode>> Storer::store(std::string path, MemorySource& source, StoreOptions options) {
+  options.expected_bytes = source.left();
+  return store(std::move(path), static_cast<ByteSource&>(source), std::move(options));
 }
 
 Task<Result<Inode>> Storer::join(std::string path, std::vector<SourceRange> ranges, StoreOptions options) {
@@ -78,6 +91,7 @@ Task<Result<Inode>> Storer::join(std::string path, std::vector<SourceRange> rang
   }
   if (size > kInlineMax) {
     begin(options.change);
+    CO_RETURN_IF_ERROR(co_await check_early(files_, path, options));
     bool opened = false;
     AddContent add = [&](UploadRun& run) {
       opened = true;
@@ -99,8 +113,6 @@ Task<Result<chunker::Manifest>> Storer::add_ranges(UploadRun& run, std::vector<S
 Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOptions options,
                                    std::optional<EditRequest> edit) {
   const Change& change = options.change;
-  if (!edit && change.only_if.any() && !change.is_retry)
-    CO_RETURN_IF_ERROR(co_await check_early(files_, path, change.only_if, options.record_timeout));
   CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await files_.open_upload(path, options.replicas, options.record_timeout));
   if (!edit) kill_point(env_, kill_points::kClientBegins);
   UploadRun run(env_, files_, holders_, upload, options);

@@ -1,5 +1,5 @@
 // Stores a stream as a file. A small file takes a single request. Otherwise chunks are made durable on their owners
-// before one commit gives the file its new content.
+// before one commit gives the file its new content. A file of one chunk needs no other commit (direct_upload.h).
 //
 // Also changes files in place. Several clients may change a file at the same time: each change is applied to the
 // content that the file has when the change is committed.
@@ -36,8 +36,8 @@ struct StoreOptions {
   // Memory for chunks that are not durable yet. Half of it is one batch.
   std::size_t window_bytes = 48 * kMiB;
   std::size_t pipeline_bytes = 32 * kMiB;
-  TransferMemory* memory = nullptr;            // narrows both to a single chunk if it has nothing to spare; may be null
-  std::size_t expected_bytes = kChunkSizeMax;  // of the source, at most; a short one needs less memory
+  TransferMemory* memory = nullptr;           // narrows both to a single chunk if it has nothing to spare; may be null
+  std::uint64_t expected_bytes = UINT64_MAX;  // of the source, at most; a short one needs less memory and commits
   Duration renew_every = seconds(10);
   // A batch is closed after this time even if it is small, so that a slow source's chunks are recorded. Checked on each
   // renewal and with each chunk.
@@ -75,6 +75,8 @@ class Storer {
   Storer(Env& env, MetadataClient& files, ChunkHolders& holders) : env_(env), files_(files), holders_(holders) {}
 
   Task<Result<Inode>> store(std::string path, ByteSource& source, StoreOptions options);
+  // The same for a source whose length is known.
+  Task<Result<Inode>> store(std::string path, MemorySource& source, StoreOptions options);
   // Stores ranges of existing files, one after another, as the content of a new one. Their chunks are used again, so
   // hardly any data is transferred. `stale` if a file has another version.
   Task<Result<Inode>> join(std::string path, std::vector<SourceRange> ranges, StoreOptions options);

@@ -41,6 +41,7 @@ class ByteSink {
 class MemorySource final : public ByteSource {
  public:
   explicit MemorySource(ByteView bytes) : rest_(bytes) {}
+  std::size_t left() const { return rest_.size(); }
   Task<Result<Piece>> read(MutableBytes into) override;
 
  private:

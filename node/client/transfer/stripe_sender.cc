@@ -31,7 +31,7 @@ std::vector<NodeId> StripeSender::targets(const ChunkId& chunk) {
 }
 
 Task<Result<std::vector<Receipt>>> StripeSender::stage(ChunkId chunk, Buffer stored) {
-  net::EncodeChunkRequest request{.chunk = chunk, .code = options_.code};
+  net::EncodeChunkRequest request{.chunk = chunk, .code = options_.code, .sync = options_.sync_each};
   if (options_.code.coded() && stored.size() >= kCodedBytesMin && env_.now() >= holders_.copies_until)
     request.targets = targets(chunk);
   if (request.targets.empty()) co_return std::vector<Receipt>();
@@ -59,7 +59,8 @@ Task<Result<net::EncodedChunk>> StripeSender::find_or_send(NodeId encoder, net::
     // There, the question would wait behind other chunks.
     if (asked == encoder) asked = request.targets[1];
   }
-  auto found = co_await ask(asked, request, Buffer());
+  Result<net::EncodedChunk> found = Code::not_found;
+  if (stored.size() >= options_.probe_from) found = co_await ask(asked, request, Buffer());
   if (found.ok()) stats_.copies_found += found->receipts.size();
   // A gateway also codes for limited keys, since its clients do not see how a chunk was stored.
   const bool sends = found.is(Code::not_found) || (found.is(Code::permission_denied) && holders_.own.encode);

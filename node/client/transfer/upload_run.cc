@@ -12,14 +12,6 @@ namespace {
 // Chunks recorded by one request.
 constexpr std::size_t kCopiesPerRequest = 64;
 
-SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
-  options.copies = upload.policy.copies();
-  options.code = upload.policy.chunks.code;
-  options.storage_class = upload.policy.classes.at(0);
-  options.required = upload.required;
-  return options;
-}
-
 }  // namespace
 
 // Chunks that become durable and are recorded together.
@@ -38,7 +30,7 @@ UploadRun::UploadRun(Env& env, MetadataClient& files, ChunkHolders& holders, Ope
       files_(files),
       upload_(std::move(upload)),
       options_(options),
-      sender_(env, holders, send_options(upload_, options.send)),
+      sender_(env, holders, options.send.for_upload(upload_)),
       window_(env.loop(), options.window_bytes),
       batch_(std::make_unique<Batch>(env)),
       changed_(env.loop()),
@@ -228,7 +220,7 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
     settings.file_offset = offset;
     settings.salt = upload_.policy.salt;
     settings.window = options_.pipeline_bytes;
-    settings.expected_bytes = options_.expected_bytes;
+    settings.expected_bytes = std::min<std::uint64_t>(options_.expected_bytes, kChunkSizeMax);
     chunker::Pipeline pipeline(env_.loop(), env_.pool(), upload_.policy.chunks, settings);
     pipeline_ = &pipeline;
     TaskGroup producer(env_.loop());

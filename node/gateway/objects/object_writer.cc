@@ -26,11 +26,11 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   options.change = client.names.change(client.timeout);
   options.change.interface = node::Interface::versions;
   options.record_timeout = client.timeout;
-  // Encryption adds a little.
-  if (size && *size < kChunkSizeMax) options.expected_bytes = *size + *size / kKiB + kKiB;
+  if (size) options.expected_bytes = *size;
   options.batch_lasts = kGatewayBatchLasts;
   options.pipeline_bytes = kStorePipeline;
-  options.send.probe_from = kGatewayProbeFrom;
+  // An object of one chunk can only share that within its partition, which is rare.
+  options.send.probe_from = options.expected_bytes <= kChunkSizeDefault ? SIZE_MAX : kGatewayProbeFrom;
   return options;
 }
 
@@ -55,6 +55,8 @@ void ObjectWriter::label(node::Attributes& attributes, const chunker::Etag& cont
 Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource& content, node::StoreOptions options) {
   options.memory = &memory_;
   node::Storer storer(client_.env, *this, client_.holders);
+  // Encryption adds a little.
+  if (cipher_ && options.expected_bytes < kChunkSizeMax) options.expected_bytes += options.expected_bytes / kKiB + kKiB;
   node::ByteSource& stored = cipher_ ? encrypted_.emplace(*cipher_, part_, content, client_.env.random()) : content;
   co_return co_await storer.store(std::move(path), stored, std::move(options));
 }
@@ -129,19 +131,32 @@ Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector
   co_return co_await commit_with(path, std::move(change), attributes, std::move(send));
 }
 
+void ObjectWriter::adapt_to_crowd(node::FilePolicy& policy) const {
+  if (memory_.crowded() && policy.chunks.cut == chunker::CutPolicy())
+    policy.chunks.cut = chunker::CutPolicy::fixed(kChunkSizeInCrowd);
+}
+
+Task<Result<node::OpenedUpload>> ObjectWriter::open_direct(std::string path, node::UploadKind kind, bool fresh,
+                                                           Duration timeout) {
+  if (target_) path = target_->path();
+  if (target_) kind = node::UploadKind::direct_object;
+  CO_ASSIGN_OR_RETURN(node::OpenedUpload opened, co_await files_.open_direct(std::move(path), kind, fresh, timeout));
+  adapt_to_crowd(opened.policy);
+  co_return opened;
+}
+
 Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std::uint8_t replicas, Duration timeout) {
   while (true) {
     if (target_) path = target_->path();
     auto opened = co_await files_.open_upload(path, replicas, timeout);
-    if (opened.ok() && memory_.crowded() && opened->policy.chunks.cut == chunker::CutPolicy())
-      opened->policy.chunks.cut = chunker::CutPolicy::fixed(kChunkSizeInCrowd);
+    if (opened.ok()) adapt_to_crowd(opened->policy);
     if (opened.ok() || !target_) co_return opened;
     CO_RETURN_IF_ERROR(co_await target_->recover(opened.error()));
   }
 }
 
 Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest request, node::Change change) {
-  label(request.attributes, request.manifest.etag);
+  label(request.attributes, request.manifest.file_etag());
   Send send = [this, &request](const std::string& to, const node::Change& conditions) {
     return files_.commit(to, request, conditions);
   };

@@ -60,6 +60,8 @@ class ObjectWriter final : public node::MetadataClient {
   Task<Result<node::Inode>> store_small(std::string path, ByteVector content, node::Attributes attributes,
                                         node::Change change) override;
   Task<Result<node::OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
+  Task<Result<node::OpenedUpload>> open_direct(std::string path, node::UploadKind kind, bool fresh,
+                                               Duration timeout) override;
   Task<Status> renew_upload(node::UploadKey upload, Duration timeout) override;
   Task<Status> add_copies(node::UploadKey upload, std::vector<node::StoredCopies> copies, Duration timeout) override;
   Task<Status> refer(node::UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) override;
@@ -71,6 +73,7 @@ class ObjectWriter final : public node::MetadataClient {
 
  private:
   void label(node::Attributes& attributes, const chunker::Etag& content) const;
+  void adapt_to_crowd(node::FilePolicy& policy) const;
   // These repeat `send` while other clients interfere.
   using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);

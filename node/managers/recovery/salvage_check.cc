@@ -100,7 +100,7 @@ Task<Status> SalvageCheck::give_up_content(dht::Record owner) {
   if (stays) {
     inode.patched = false;
     inode.size = inode.manifest->size;
-    inode.etag = inode.manifest->etag;
+    inode.etag = inode.manifest->file_etag();
     inode.holes = 0;
     inode.version = next_version(inode.version, env_.clock().wall_now().time_since_epoch().count());
     plan.write(owner.key, has_own_record ? encode_record(inode) : encode_record(entry_with(inode)));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/bounded_tasks.h"
 #include "base/deadline.h"
 #include "dht/partition/key_space.h"
 #include "net/typed_handlers.h"
@@ -9,6 +10,10 @@
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kFencesAtOnce = 64;
+}  // namespace
 
 bool is_among(const std::vector<dht::Member>& nodes, const NodeId& id) {
   return std::ranges::find(nodes, id, &dht::Member::id) != nodes.end();
@@ -163,6 +168,17 @@ Task<Status> RemovalCheck::confirm_copies(Instant deadline) {
   co_return confirmed;
 }
 
+// A direct upload whose receipts were accepted earlier is committed before the count, or never.
+Task<Status> RemovalCheck::raise_fences(std::vector<dht::PartitionNumber> partitions, Instant deadline) {
+  const std::vector<Id>& bins = files_.names().tree().partition_keys().bins();
+  BoundedTasks tasks(env_.loop(), kFencesAtOnce);
+  for (const dht::PartitionNumber partition : partitions)
+    co_await tasks.start(files_.chunks().raise_fence(bins.at(partition), (deadline - env_.now()) / 2));
+  const Status raised = co_await tasks.join();
+  if (raised.ok() || raised.is(Code::cancelled)) co_return raised;
+  co_return Error(Code::busy, "a partition accepts no changes at the moment");
+}
+
 Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalRequest request, Instant deadline) {
   if (!membership_.takes_part()) co_return Error(Code::busy, "it does not take part in the cluster yet");
   for (const dht::Member& node : request.nodes) adopt(node);
@@ -171,14 +187,17 @@ Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalReq
   if (request.step == net::RemovalStep::announce) co_return all;
   if (membership_.key_epoch() < request.key_epoch)
     co_return Error(Code::busy, "the node has not received the last eviction yet");
-  if (request.step == net::RemovalStep::last_check) {
+  const bool is_last = request.step == net::RemovalStep::last_check;
+  if (is_last) {
     CO_RETURN_IF_ERROR(co_await confirm_copies(deadline));
     const Duration left = deadline - env_.now();
     const Instant decided_by = env_.now() + kTimeoutShare * left;
     for (const dht::Member& node : request.nodes)
       CO_RETURN_IF_ERROR(co_await files_.copies().refuse_copies_on(node.id, decided_by, deadline - env_.now()));
   }
-  for (dht::PartitionNumber partition : records_.led()) {
+  const std::vector<dht::PartitionNumber> led = records_.led();
+  if (is_last) CO_RETURN_IF_ERROR(co_await raise_fences(led, deadline));
+  for (dht::PartitionNumber partition : led) {
     Status checked = co_await check_partition(partition, request, all, deadline);
     if (checked.is(Code::cancelled)) co_return Code::cancelled;
   }

@@ -42,6 +42,7 @@ class RemovalCheck {
  private:
   void adopt(const dht::Member& told);
   Task<Status> confirm_copies(Instant deadline);
+  Task<Status> raise_fences(std::vector<dht::PartitionNumber> partitions, Instant deadline);
   void count_votes(dht::PartitionNumber partition, const net::CheckRemovalRequest& request,
                    net::CheckRemovalResponse& found) const;
   // Whether too few of the nodes that should hold the partition are available without these.

@@ -3,10 +3,12 @@
 
 #include <variant>
 
+#include "dht/records.h"
 #include "net/messages/file_system.h"
 #include "node/model/protocol/change.h"
 #include "node/model/protocol/edit_request.h"
 #include "node/model/schema/new_entry.h"
+#include "node/model/schema/receipt.h"
 #include "node/model/schema/upload.h"
 
 namespace vnetfs::node {
@@ -25,13 +27,29 @@ enum class RemoveWhat : std::uint8_t {
 };
 constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::implied_directories; }
 
+// What a direct upload (docs/design/direct-uploads.md) relies on. The client must have it before it sends the chunk.
+struct DirectTerms {
+  std::uint64_t policy = 0;  // a hash of the policy and the required copies
+  dht::Version fence = 0;    // of the receipt fence in the chunk's partition
+  bool operator==(const DirectTerms&) const = default;
+  VORTEX_FIELDS(policy, fence)
+};
+
+struct DirectCopies {
+  DirectTerms terms;
+  std::vector<Receipt> receipts;
+  VORTEX_FIELDS(terms, receipts)
+};
+
 // Gives a file the content whose chunks the upload refers to.
 struct CommitRequest {
   UploadKey upload;
   chunker::Manifest manifest;
-  bool keeps_uploads = false;  // an edit of the content whose ETag is in the conditions
-  Attributes attributes;       // used if the file is new
-  VORTEX_FIELDS(upload, manifest, keeps_uploads, attributes, kExtensions)
+  Attributes attributes;  // used if the file is new
+  // In place of the upload, for a manifest of one chunk. `forgotten` if the terms have changed, or the copies do not
+  // count any more.
+  std::optional<DirectCopies> direct;
+  VORTEX_FIELDS(upload, manifest, attributes, kExtensions, direct)
 };
 
 namespace op {

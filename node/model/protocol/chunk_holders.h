@@ -93,6 +93,11 @@ class ChunkHolders {
   virtual Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                     Duration timeout) = 0;
   virtual Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) = 0;
+  // Like put(), but the copy may be durable already, which saves a round trip.
+  virtual Task<Result<Receipt>> put_and_sync(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                             Duration timeout) {
+    return put(node, chunk, form, std::move(stored), timeout);
+  }
   // For clients: the receipts of this node, and of any part of `request.relay_to`.
   virtual Task<Result<std::vector<Receipt>>> put_and_relay(NodeId node, net::PutChunkRequest request, Buffer stored,
                                                            Duration timeout);

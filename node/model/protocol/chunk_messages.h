@@ -26,7 +26,8 @@ struct PutChunkRequest {
   std::optional<RelayedTenant> tenant;  // set by the node that relays; ignored in PutChunk
   bool relay_only = false;              // the node is no owner: it keeps no copy, and its own receipt is empty
   std::optional<Id> voucher;            // a gateway has computed the id (node/model/access/chunk_voucher.h)
-  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only, voucher)
+  bool sync = false;                    // the receipt is for a durable copy; ignored in PutRelayedChunk
+  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only, voucher, sync)
 };
 
 struct PutChunkResponse {
@@ -88,7 +89,8 @@ struct EncodeChunkRequest {
   // Encodes nothing, but touches the shards that the targets have, in any order. The receiver is one of them. If shards
   // are missing, the result is `exists` if the receiver has a copy, and else `not_found`.
   bool existing = false;
-  VORTEX_FIELDS(chunk, code, targets, urgent, existing)
+  bool sync = false;  // new shards are made durable
+  VORTEX_FIELDS(chunk, code, targets, urgent, existing, kExtensions, sync)
 };
 struct EncodedChunk {
   std::vector<node::Receipt> receipts;    // by index; staged, or durable already

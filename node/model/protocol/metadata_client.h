@@ -21,13 +21,27 @@ struct OpenedFile {
   std::string path;
 };
 
+// Where the records of a direct upload go.
+struct DirectPlace {
+  DirectTerms terms;
+  std::uint32_t partitions = 0, partition = 0;  // that of the file's entry
+  // If set, the same applies to all files in this part of the directory.
+  std::optional<Part> part;
+  VORTEX_FIELDS(terms, partitions, partition, part)
+};
+
+// An upload has a record, unless it is direct. The directories above an object need not exist then.
+enum class UploadKind : std::uint8_t { recorded, direct_file, direct_object };
+constexpr UploadKind max_enum_value(UploadKind) { return UploadKind::direct_object; }
+
 struct OpenedUpload {
   UploadKey upload;
   FilePolicy policy;
   Redundancy required;  // of durable copies: as the policy says, unless the cluster is too small for that
   std::optional<std::uint64_t> bytes_max;  // of a quota: a longer stream could fill the disks, and never be committed
   TenantTag tenant;                        // not part of messages
-  VORTEX_FIELDS(upload, policy, required, kExtensions, bytes_max)
+  std::optional<DirectPlace> direct;       // in place of `upload`
+  VORTEX_FIELDS(upload, policy, required, kExtensions, bytes_max, direct)
 };
 
 // What reading chunks needs.
@@ -54,6 +68,8 @@ class MetadataClient : public ChunkLocator {
                                           Change change) = 0;
   // `replicas`: copies of each chunk, 0 for the directory's policy. `too_few_nodes` when the cluster has fewer nodes.
   virtual Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) = 0;
+  // Changes nothing. The result may be that for another file a moment ago, unless it has to be `fresh`.
+  virtual Task<Result<OpenedUpload>> open_direct(std::string path, UploadKind kind, bool fresh, Duration timeout) = 0;
   virtual Task<Status> renew_upload(UploadKey upload, Duration timeout) = 0;
   virtual Task<Status> add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) = 0;
   // Adds up to kReferredAtOnce chunks of files that were opened recently to the upload, without sending them. `expired`

@@ -10,7 +10,8 @@ namespace vnetfs::net {
 struct OpenUploadRequest {
   std::string path;
   std::uint8_t replicas = 0;  // copies of each chunk; 0: according to the directory's policy
-  VORTEX_FIELDS(path, replicas)
+  node::UploadKind kind = node::UploadKind::recorded;
+  VORTEX_FIELDS(path, replicas, kExtensions, kind)
 };
 
 struct UploadRequest {

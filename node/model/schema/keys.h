@@ -45,6 +45,8 @@ enum class RecordKind : std::uint8_t {
   content = 0xa0,    // + inode id
   chunk = 0xb0,      // the partition key is the chunk id
   reference = 0xb1,  // + upload id; the partition key is the chunk id
+
+  receipt_fence = 0xc7,  // empty; the partition key is a bin. See docs/design/direct-uploads.md
   // See docs/formats/ledger.md. No client may read these:
   pending_events = 0xc0,     // + time, number and any Footprint; the partition key is an outbox
   backlog_full = 0xc1,       // the partition key is a bin, as for the next one

@@ -42,7 +42,7 @@ void stamp(Attributes& attributes, FileType type, const ChangeTarget& at, const 
 Status check_content(const NewContent& content) {
   if (content.manifest) {
     RETURN_IF_ERROR(chunker::validate(*content.manifest));
-    const bool matches = content.manifest->size == content.size && content.manifest->etag == content.etag;
+    const bool matches = content.manifest->size == content.size && content.manifest->file_etag() == content.etag;
     if ((content.patches.empty() && !matches) || !content.small.empty())
       return Error(Code::invalid_argument, "the manifest does not match the content");
     if (content.patches.size() > kPatchesMax) return Code::too_large;
@@ -169,7 +169,7 @@ Task<Result<PlannedChange*>> plan_in_place(TreeTransaction& tx, NamespacePlan& p
   if (!content.same) CO_RETURN_IF_ERROR(co_await keep_version(tx, plan, put.change, file));
   std::optional<chunker::Manifest> kept;
   if (content.keeps_uploads) kept = content.manifest;
-  plan.release_content(before.key.partition_key, before.inode, kept, tx.now(), tx.tree().env().random().id());
+  plan.release_content(tx.tree(), before.key.partition_key, before.inode, kept);
   write_content(plan, before.key.partition_key, inode, content);
   co_return &plan.update(content.same ? Action::internal : Action::write, put.at, slot, std::move(before), inode);
 }
@@ -243,6 +243,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const PutRequest& put, Slot slot)
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
+  if (content.plan_chunks) CO_RETURN_IF_ERROR(co_await content.plan_chunks(tx, plan, inode));
   const auto plan_change = in_place ? plan_in_place : plan_replacement;
   const Result<PlannedChange*> planned = co_await plan_change(tx, plan, put, slot, std::move(*loaded), inode);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
@@ -330,6 +331,7 @@ Task<Attempt> try_create(TreeTransaction& tx, const PutRequest& put, EntryLocati
   }
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
+  if (content.plan_chunks) CO_RETURN_IF_ERROR(co_await content.plan_chunks(tx, plan, inode));
   write_content(plan, location.partition_key, inode, content);
   if (change.lease && change.lease->step != LeaseStep::take) co_return Code::not_found;
   if (change.lease) inode.lease = change.lease->lease;

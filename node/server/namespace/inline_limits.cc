@@ -5,13 +5,15 @@
 namespace vnetfs::node {
 
 Task<Result<FilePolicy>> policy_in(Tree& tree, Id directory, Duration timeout) {
-  auto inode = co_await tree.directory(directory, timeout);
-  if (inode.is(Code::not_found)) inode = co_await tree.directory(kRootDirectory, timeout);
-  if (!inode.ok()) co_return inode.error();
+  TreeTransaction tx(tree, timeout);
+  auto loaded = co_await tx.load_header(directory);
+  if (loaded.is(Code::stale)) loaded = co_await tx.load_header(kRootDirectory);
+  if (!loaded.ok()) co_return loaded.is(Code::stale) ? Error(Code::not_found) : loaded.error();
+  const DirectoryHeader& header = loaded->header;
   CO_ASSIGN_OR_RETURN(const DirectorySettings applied,
-                      co_await tree.ancestors().settings_in(inode->id, Ancestors::Source::last_known, timeout));
+                      co_await tree.ancestors().settings_in(header.id, Ancestors::Source::last_known, timeout));
   FilePolicy policy = applied.policy();
-  policy.salt = inode->salt.value_or(0);
+  policy.salt = header.salt;
   co_return policy;
 }
 

@@ -6,6 +6,8 @@
 #include "node/model/schema/inheritance.h"
 #include "node/model/schema/journal_record.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/upload_series.h"
+#include "node/server/namespace/tree.h"
 
 namespace vnetfs::node {
 
@@ -336,12 +338,16 @@ PlannedChange& NamespacePlan::remove_directory(Action action, const ChangeTarget
   return describe(action, {by, slot.location}, to_inode(std::move(header)), std::nullopt);
 }
 
-void NamespacePlan::release_content(const Id& partition_key, const Inode& inode,
-                                    const std::optional<chunker::Manifest>& kept, FileTime now, const Id& release_id) {
+void NamespacePlan::release_content(Tree& tree, const Id& partition_key, const Inode& inode,
+                                    const std::optional<chunker::Manifest>& kept) {
   if (inode.has_content_record()) erase(key_of(partition_key, RecordKind::content, inode.id.bytes));
   if (!inode.manifest || kept == inode.manifest) return;
-  Release release{.at = now, .inode = inode.id, .uploads = inode.uploads, .manifest = *inode.manifest, .kept = kept};
-  dht::Key key = key_of(partition_key, RecordKind::release, release_id.bytes);
+  const std::optional<ChunkId> chunk = only_chunk_of(*inode.manifest);
+  const bool has_one_reference = chunk && !kept && inode.uploads.size() == 1 && !in_series(inode.uploads.front());
+  if (has_one_reference && tree.partition_keys().are_near(*chunk, partition_key))
+    return erase(reference_key(*chunk, inode.uploads.front()));
+  const Release release{tree.wall_now(), inode.id, inode.uploads, *inode.manifest, kept};
+  dht::Key key = key_of(partition_key, RecordKind::release, tree.env().random().id().bytes);
   releases_.push_back(key);
   write(std::move(key), encode_record(release));
 }

@@ -15,6 +15,8 @@
 
 namespace vnetfs::node {
 
+class Tree;
+
 class NamespacePlan : public BatchPlan {
  public:
   // Targets must outlive the plan. A change of several entries, or for several callers, adds the others.
@@ -77,6 +79,7 @@ class NamespacePlan : public BatchPlan {
   void decide(const Id& file, Fate fate) { fates_.emplace_back(file, fate); }
   Fate fate_of(const Id& file) const;
   std::vector<UploadKey> version_uploads;  // that it commits for copies of files
+  std::uint64_t chunk_footprint = 0;       // what its chunk records add to the copies that their holders count
 
   // The tenant that is charged for a file: that of the caller, or else the previous one, or else that of the path.
   TenantTag tenant(TenantTag previous) const;
@@ -117,9 +120,9 @@ class NamespacePlan : public BatchPlan {
   // Records the operation of each step. Their versions lead up to that of the result.
   void steps(const EntryLocation& location, const std::vector<ChangeStep>& all, const Inode& result, FileTime now);
   // Releases the inode's content: removes a small file's content record, or writes a release record for its chunks,
-  // except those that `kept` contains.
-  void release_content(const Id& partition_key, const Inode& inode, const std::optional<chunker::Manifest>& kept,
-                       FileTime now, const Id& release);
+  // except those that `kept` contains. The reference to a single chunk in the same partition is removed at once.
+  void release_content(Tree& tree, const Id& partition_key, const Inode& inode,
+                       const std::optional<chunker::Manifest>& kept = std::nullopt);
 
   // The release records that the plan writes.
   const std::vector<dht::Key>& releases() const { return releases_; }

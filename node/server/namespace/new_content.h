@@ -1,17 +1,21 @@
 // The content that a file is to have.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/task.h"
 #include "node/model/protocol/change.h"
 #include "node/model/schema/upload.h"
 
 namespace vnetfs::node {
 
 struct ChangeTarget;
+class NamespacePlan;
+class TreeTransaction;
 
 // The file whose content was copied, as it was when it was read.
 struct CopiedFile {
@@ -39,6 +43,8 @@ struct NewContent {
   // Small changes on top of the manifest, encoded. The size and the ETag are then not those of the manifest.
   ByteVector patches;
   std::optional<UploadKey> upload;
+  // In place of the upload: adds the records of the chunks to the plan, with references of this file.
+  std::function<Task<Status>(TreeTransaction&, NamespacePlan&, Inode&)> plan_chunks;
   // If set, the upload refers only to the chunks that this list names, so that the others need not be visited.
   std::optional<chunker::Manifest> added;
   // If set, the file must still have the manifest with this ETag: a compaction changes neither its version nor its

@@ -212,7 +212,7 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
       }
       if (!stays) {
         plan.erase_inode(inode.value);
-        plan.release_content(file, inode.value, std::nullopt, wall_now(), env_.random().id());
+        plan.release_content(*this, file, inode.value);
       }
     }
     auto outcome = co_await tx.commit(plan, change);

@@ -19,6 +19,8 @@ class PartitionKeys {
     if (bins_.empty() && partitions_) bins_ = trash_bins(partitions_());
     return bins_;
   }
+  // Whether the keys are known to be in the same partition.
+  bool are_near(const Id& one, const Id& other) { return !bins().empty() && bin_near(one) == bin_near(other); }
   // These two require that there are bins.
   const Id& bin_near(const Id& partition_key) {
     const std::vector<Id>& all = bins();

@@ -86,6 +86,11 @@ bool is_history(const dht::Key& key) {
   return name_in(key, RecordKind::operation) || name_in(key, RecordKind::pending_events);
 }
 
+// These were counted before, or are in NamespacePlan::chunk_footprint.
+bool is_of_upload(const dht::Key& key) {
+  return name_in(key, RecordKind::upload) || name_in(key, RecordKind::chunk) || name_in(key, RecordKind::reference);
+}
+
 // The quota limits the sizes of all files, and so a part of it limits what such removals add.
 SpaceUse use_of_deletion(const NamespacePlan& plan, std::uint64_t growth) {
   constexpr std::uint64_t kGrowthOneIn = 100;
@@ -135,7 +140,7 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
 
 FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& batch) {
   if (plan.changes().empty() && !batch.adds_data) return {growth_by_cleanup(plan, batch), SpaceUse::removal};
-  std::uint64_t written = 0, freed = 0, history = 0;
+  std::uint64_t written = plan.chunk_footprint, freed = 0, history = 0;
   std::uint64_t for_trash = 0;  // a mount sends removals together with other changes
   for (const PlannedChange& change : plan.changes()) {
     const Action action = change.action;
@@ -144,7 +149,7 @@ FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& ba
     if (action == Action::remove) for_trash += 2 * kNameFootprint;
   }
   for (const dht::Write& write : batch.writes) {
-    if (write.value && !name_in(write.key, RecordKind::upload))
+    if (write.value && !is_of_upload(write.key))
       (is_history(write.key) ? history : written) += footprint_of(write.key.name, *write.value).bytes;
     if (!write.value && name_in(write.key, RecordKind::link)) freed += kNameFootprint;
   }

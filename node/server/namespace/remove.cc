@@ -88,7 +88,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
     after->attributes.changed = now;
     after->version = next_version(inode.version, tx.tree().wall_now());
   } else if (!trashed) {
-    plan.release_content(loaded.key.partition_key, inode, std::nullopt, now, tx.tree().env().random().id());
+    plan.release_content(tx.tree(), loaded.key.partition_key, inode);
   }
   plan.remove(action, by, slot, std::move(loaded), std::move(after));
   co_return Status();

@@ -217,9 +217,7 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   const bool may_be_open = slot.entry.kind != EntryKind::directory && is_listed_in_trash(trashed.key.name) &&
                            trash_label_in(trashed.key.name).value_or(TrashLabel()).removed > young;
   if (may_be_open && keep_unlisted(record, slot.entry.id)) co_return Status();
-  if (slot.entry.kind == EntryKind::inode)
-    plan_.release_content(record.partition_key, *slot.entry.inode, std::nullopt, tree_.wall_now(),
-                          tree_.env().random().id());
+  if (slot.entry.kind == EntryKind::inode) plan_.release_content(tree_, record.partition_key, *slot.entry.inode);
   if (slot.entry.kind != EntryKind::linked) co_return Status();
   const Id file = slot.entry.id;
   CO_ASSIGN_OR_RETURN(bool others, co_await count_names(file, -1));
@@ -233,7 +231,7 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(tx_, plan_, file, true, no_session));
   if (open) co_return Status();
   plan_.erase_inode(loaded->inode);
-  plan_.release_content(file, loaded->inode, std::nullopt, tree_.wall_now(), tree_.env().random().id());
+  plan_.release_content(tree_, file, loaded->inode);
   co_return Status();
 }
 

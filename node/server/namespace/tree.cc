@@ -82,7 +82,7 @@ Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const C
 }
 
 NewContent NewContent::in_chunks(chunker::Manifest manifest, std::optional<UploadKey> upload) {
-  return {.size = manifest.size, .etag = manifest.etag, .manifest = std::move(manifest), .upload = upload};
+  return {.size = manifest.size, .etag = manifest.file_etag(), .manifest = std::move(manifest), .upload = upload};
 }
 
 NewContent NewContent::of(ByteVector bytes) {

@@ -19,6 +19,15 @@ Task<Status> find_one(ChunkRecords& chunks, ChunkId chunk, std::optional<ChunkRe
   co_return Status();
 }
 
+Reference reference_to(const StoredCopies& stored, const UploadKey& upload) {
+  return {.upload = upload,
+          .replicas = stored.replicas,
+          .code = stored.code,
+          .stored_by = stored.by_member ? 0 : stored.stored_by.prefix(),
+          .classes = stored.classes,
+          .tenant = stored.tenant};
+}
+
 Error contended() { return Error(Code::busy, "too many concurrent changes of the same chunk"); }
 
 }  // namespace
@@ -149,28 +158,68 @@ Task<Status> ChunkRecords::abort_upload(UploadKey name, Duration timeout) {
   co_return contended();
 }
 
+Status ChunkRecords::plan_record(BatchPlan& plan, const Versioned& known, const StoredCopies& stored,
+                                 const CopyRequirement& rule) const {
+  ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, rule));
+  record.stored_at = std::max<FileTime>(wall_now(), 0);
+  if (!known.record || known.record->unreferenced_since != 0) record.storage_class = stored.classes.at(0);
+  if (!known.record || known.record->unreferenced_since != 0 || record.held_by) record.tenant = stored.tenant;
+  record.held_by.reset();
+  raise_to(record, {stored.replicas, stored.code, stored.classes});
+  plan.adds_data();
+  plan.require_version(chunk_key(stored.chunk), known.version);
+  plan.write(chunk_key(stored.chunk), encode_record(record));
+  return Status();
+}
+
+Status ChunkRecords::plan_copies(BatchPlan& plan, const Versioned& known, const StoredCopies& stored, UploadKey upload,
+                                 const Upload& committed, const CopyRequirement& rule) const {
+  RETURN_IF_ERROR(plan_record(plan, known, stored, rule));
+  Reference reference = reference_to(stored, upload);
+  mark_confirmed(reference, committed);
+  plan.write(reference_key(stored.chunk, upload.id), encode_record(reference));
+  return Status();
+}
+
+Task<Status> ChunkRecords::add_garbage(StoredCopies stored, dht::Version fence, Duration timeout) {
+  const std::optional<dht::Key> fence_key = fence_near(stored.chunk);
+  if (!fence_key) co_return Code::unsupported;
+  CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(std::nullopt, stored, CopyRequirement{{1, 1}}));
+  record.stored_at = record.unreferenced_since = std::max<FileTime>(wall_now(), 1);
+  record.tenant = stored.tenant;
+  BatchPlan plan;
+  plan.require_version(*fence_key, fence);
+  plan.require_absent(chunk_key(stored.chunk));
+  plan.write(chunk_key(stored.chunk), encode_record(record));
+  CO_RETURN_IF_ERROR(co_await commit(std::move(plan), timeout));
+  co_return Status();
+}
+
+Task<Result<dht::Version>> ChunkRecords::fence_version(Id near, Duration timeout) {
+  std::optional<dht::Key> key = fence_near(near);
+  if (!key) co_return Code::unsupported;
+  CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> fence, co_await records_.get(std::move(*key), timeout));
+  co_return fence ? fence->version : 0;
+}
+
+Task<Status> ChunkRecords::raise_fence(Id near, Duration timeout) {
+  BatchPlan plan;
+  plan.write(fence_near(near).value(), ByteVector());
+  CO_RETURN_IF_ERROR(co_await commit(std::move(plan), timeout));
+  co_return Status();
+}
+
 // Assumes first that chunk and reference are new, which takes a single commit.
 Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, CopyRequirement rule, Duration timeout) {
   const ChunkId chunk = stored.chunk;
   Versioned known;
   dht::Version referred = 0;
-  dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending{.upload = upload, .replicas = stored.replicas, .code = stored.code, .classes = stored.classes};
-  pending.tenant = stored.tenant;
-  if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
+  const dht::Key reference = reference_key(chunk, upload.id);
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
-    CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, rule));
-    record.stored_at = std::max<FileTime>(wall_now(), 0);
-    if (!known.record || known.record->unreferenced_since != 0) record.storage_class = stored.classes.at(0);
-    if (!known.record || known.record->unreferenced_since != 0 || record.held_by) record.tenant = stored.tenant;
-    record.held_by.reset();
-    raise_to(record, pending.protection());
     BatchPlan plan;
-    plan.adds_data();
-    plan.require_version(key, known.version);
-    plan.write(key, encode_record(record));
+    CO_RETURN_IF_ERROR(plan_record(plan, known, stored, rule));
     plan.require_version(reference, referred);
-    if (referred == 0) plan.write(reference, encode_record(pending));
+    if (referred == 0) plan.write(reference, encode_record(reference_to(stored, upload)));
     auto committed = co_await records_.commit(plan.take(), timeout);
     // An unknown outcome is resolved by reading again; the write is idempotent.
     if (!committed.ok() && !committed.is(Code::outcome_unknown)) co_return committed.error();

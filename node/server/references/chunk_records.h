@@ -31,8 +31,15 @@ class ChunkRecords {
   IsClass has_disks = [](const std::string&) { return false; }, has_tier = has_disks;
   bool has_class(const std::string& name) const { return has_disks(name) || has_tier(name); }
   std::function<Task<Status>(ChunkId, TierObject)> erase_object;
+  // The receipt fence in the partition of this key (docs/design/direct-uploads.md); nothing if there are no bins.
+  std::function<std::optional<dht::Key>(const Id&)> fence_near = [](const Id&) { return std::nullopt; };
   TenantSpace* tenant_space = &TenantSpace::unlimited();
   FileTime wall_now() const;
+
+  struct Versioned {
+    std::optional<ChunkRecord> record;
+    dht::Version version = 0;
+  };
 
   // -- stores --
   // Takes the protection, the required copies, the access key and the tenant from `upload_record`.
@@ -47,6 +54,16 @@ class ChunkRecords {
   Task<Status> renew_if_due(UploadKey upload, Instant& renewed, Duration timeout);
   // Records the copies, and a reference of the upload to the chunk.
   Task<Status> add_copies(StoredCopies stored, UploadKey upload, CopyRequirement rule, Duration timeout);
+  // The same as a part of the batch that commits a direct upload, on condition that the record is as `known`. The
+  // reference is confirmed, as by `committed`.
+  Status plan_copies(BatchPlan& plan, const Versioned& known, const StoredCopies& stored, UploadKey upload,
+                     const Upload& committed, const CopyRequirement& rule) const;
+  // Gives the copies of a refused direct upload a record without references, unless the chunk has one.
+  Task<Status> add_garbage(StoredCopies stored, dht::Version fence, Duration timeout);
+  // The version of the receipt fence near this key. `unsupported` if there is none.
+  Task<Result<dht::Version>> fence_version(Id near, Duration timeout);
+  // From now on, no direct upload that has begun can be committed in the partition of this key.
+  Task<Status> raise_fence(Id near, Duration timeout);
   // Adds a reference to a chunk that has one already. `not_found` when the chunk is gone or unreferenced. `stored_by`:
   // the hash of the access key whose client may read the chunk and refer to it in a manifest; zero if a member refers.
   Task<Status> add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by, Duration timeout,
@@ -116,10 +133,6 @@ class ChunkRecords {
   Task<Status> give_up(ChunkId chunk, Duration timeout);
   // Records orphaned copies as to be erased, in a new chunk record if there is none. Does nothing when the node is a
   // recorded holder, or when the record has changed since `known` was read.
-  struct Versioned {
-    std::optional<ChunkRecord> record;
-    dht::Version version = 0;
-  };
   Task<Status> drop_orphan(ChunkId chunk, Versioned known, Holder up_to, Duration timeout);
 
   // Gives an existing record this object. `stale` when the record has changed since `known` was read.
@@ -141,6 +154,11 @@ class ChunkRecords {
   Task<Result<bool>> replace(dht::Key key, dht::Version version, std::optional<ByteVector> value, Duration timeout);
   Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool overdue, Duration timeout);
   Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, const Upload& committed, Duration timeout);
+  void mark_confirmed(Reference& reference, const Upload& committed) const;
+  Status plan_record(BatchPlan& plan, const Versioned& known, const StoredCopies& stored,
+                     const CopyRequirement& rule) const;
+  // Raises the receipt fence, unless it was raised after this version of the chunk's record.
+  Task<Status> plan_fence_above(BatchPlan& plan, ChunkId chunk, dht::Version record, Duration timeout);
   Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout);
   // Makes the record ask for at least as much as a new or changed reference.
   void raise_to(ChunkRecord& record, const Protection& wanted) const;

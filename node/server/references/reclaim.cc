@@ -15,6 +15,12 @@ void require_unreferenced(BatchPlan& plan, const ChunkId& chunk, dht::SnapshotEp
 
 }  // namespace
 
+void ChunkRecords::mark_confirmed(Reference& reference, const Upload& committed) const {
+  reference.confirmed = true;
+  reference.inode = committed.inode;
+  if (has_class(committed.storage_class)) reference.classes = ClassPolicy::always(committed.storage_class);
+}
+
 Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, const Upload& committed,
                                              Duration timeout) {
   dht::Key key = reference_key(chunk, upload.id);
@@ -24,9 +30,7 @@ Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, co
     if (!record) co_return Status();
     CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record->value));
     if (reference.confirmed) co_return Status();
-    reference.confirmed = true;
-    reference.inode = committed.inode;
-    if (has_class(committed.storage_class)) reference.classes = ClassPolicy::always(committed.storage_class);
+    mark_confirmed(reference, committed);
     CO_ASSIGN_OR_RETURN(bool done, co_await replace(key, record->version, encode_record(reference), timeout));
     if (done) co_return Status();
   }
@@ -159,6 +163,15 @@ Task<Status> ChunkRecords::note_held_by(ChunkId chunk, std::uint64_t snapshot, D
   return change(chunk, std::move(note), timeout);
 }
 
+// Copies whose drops the record has lost, or is about to lose, were erased before this version was written. So were
+// their receipts issued, and the terms for these. One write serves all records that are older.
+Task<Status> ChunkRecords::plan_fence_above(BatchPlan& plan, ChunkId chunk, dht::Version record, Duration timeout) {
+  const auto fence = co_await fence_version(chunk, timeout);
+  if (!fence.ok()) co_return fence.is(Code::unsupported) ? Status() : fence.error();
+  if (*fence <= record) plan.write(*fence_near(chunk), ByteVector());
+  co_return Status();
+}
+
 Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase,
                                                    Duration timeout, bool keep_record,
                                                    dht::SnapshotEpoch unneeded_until) {
@@ -172,6 +185,7 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
   DropProgress progress = DropProgress::more;
   if (dead && record.held()) {
     require_unreferenced(plan, chunk, unneeded_until);
+    CO_RETURN_IF_ERROR(co_await plan_fence_above(plan, chunk, known.version, timeout));
     for (const Holder& holder : record.all_holders()) begin_drop(record, holder.node, holder.shard);
     if (record.object) record.object->state = ObjectState::dropped;
     plan.write(chunk_key(chunk), encode_record(record));
@@ -200,6 +214,7 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
   } else if (dead && !keep_record) {
     CHECK_MSG(!record.held(), "copies of a chunk without a record could not be found");
     require_unreferenced(plan, chunk, unneeded_until);
+    CO_RETURN_IF_ERROR(co_await plan_fence_above(plan, chunk, known.version, timeout));
     plan.erase(chunk_key(chunk));
     progress = DropProgress::gone;
   } else {

@@ -194,7 +194,8 @@ Task<Status> ChunkEncoder::stage(const net::EncodeChunkRequest& request, std::si
     } else {
       CO_ASSIGN_OR_RETURN(const chunker::ShardHeader header, chunker::decode_shard_header(shard));
       const ValueForm form = shard_form(header.layout, header.index);
-      staged = co_await holders_.put(node, request.chunk, form, shard, kStageShardTimeout);
+      const auto put = request.sync ? &ChunkHolders::put_and_sync : &ChunkHolders::put;
+      staged = co_await (holders_.*put)(node, request.chunk, form, shard, kStageShardTimeout);
     }
     if (!staged.is(Code::busy) || backoff.expired()) break;
     CO_RETURN_IF_ERROR(co_await backoff.pause(staged.error().retry_after_ms()));

@@ -68,7 +68,8 @@ Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::Requ
 
 Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestContext context,
                                         net::PutChunkRequest request) {
-  CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::put_chunk, context);
+  const RequestKind kind = request.sync ? RequestKind::sync_chunks : RequestKind::put_chunk;
+  CopyThrottle::ClientRequest timed(&service.throttle(), kind, context);
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (service.drains && service.drains()) co_return Error(Code::busy, "this node is being drained");
   if (context.payload.empty()) co_return Error(Code::invalid_argument, "the chunk is empty");
@@ -97,6 +98,9 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
     const bool vouched = is_vouched_for(request, *context.peer);
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put_checked(request.id, std::move(context.payload), request.form, vouched));
+  }
+  if (request.sync && !request.relay_only) {
+    CO_ASSIGN_OR_RETURN(receipt, co_await service.sync_one(receipt));
   }
   if (!relays) co_return response;
   if (request.tenant && service.admit_relayed) {
@@ -451,6 +455,11 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
     if (on_durable) on_durable(value_id(receipt.chunk, receipt.form));
   }
   co_return staged;
+}
+
+Task<Result<Receipt>> ChunkService::sync_one(Receipt staged) {
+  CO_ASSIGN_OR_RETURN(std::vector<Receipt> durable, co_await sync(std::vector<Receipt>(1, std::move(staged))));
+  co_return std::move(durable.front());
 }
 
 void ChunkService::serve(net::Dispatcher& dispatcher) {

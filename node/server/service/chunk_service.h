@@ -54,6 +54,7 @@ class ChunkService {
   // unless a gateway has `vouched` for them.
   Task<Result<Receipt>> put_checked(ChunkId chunk, Buffer stored, std::uint16_t form, bool vouched = false);
   Task<Result<std::vector<Receipt>>> sync(std::vector<Receipt> staged);
+  Task<Result<Receipt>> sync_one(Receipt staged);
 
   // These two check the rights of the peer, or its token. The context needs no channel.
   Task<Result<net::PutChunkResponse>> receive(net::RequestContext context, net::PutChunkRequest request);

@@ -79,7 +79,7 @@ Status take_facts(StoredCopies& stored) {
 }
 
 // A recorded chunk counts fully. The nodes that have taken copies from a client have counted their shares already.
-std::uint64_t growth_by_recording(const std::vector<StoredCopies>& copies, const FileServiceOptions& options) {
+std::uint64_t growth_by_recording(std::span<const StoredCopies> copies, const FileServiceOptions& options) {
   const std::uint64_t usual =
       std::min<std::uint64_t>(options.replicas ? options.replicas() : 1, options.active().disks);
   std::uint64_t bytes = 0;
@@ -125,7 +125,7 @@ Task<Status> CopyRecorder::add_copies(UploadKey upload, std::vector<StoredCopies
   co_return recorded;
 }
 
-Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
+Task<Status> CopyRecorder::check_seals(const std::vector<StoredCopies>& copies) {
   auto sealed = [this](const Receipt& receipt) { return sealer_.sealed(receipt); };
   auto all_sealed = [&sealed](const StoredCopies& stored) { return std::ranges::all_of(stored.receipts, sealed); };
   // After a change of the cluster secret, a holder may use the new one before this node knows it.
@@ -135,30 +135,72 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
       co_return Error(Code::busy, "cannot verify a receipt: the cluster secret may have changed; try again");
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kSealPause));
   }
-  for (StoredCopies& stored : copies) {
-    std::erase_if(stored.receipts, [this](const Receipt& receipt) { return !counts(receipt.node); });
-    CO_RETURN_IF_ERROR(take_facts(stored));
-  }
+  co_return Status();
+}
+
+Status CopyRecorder::complete(StoredCopies& stored, const Upload& upload) const {
+  std::erase_if(stored.receipts, [this](const Receipt& receipt) { return !counts(receipt.node); });
+  stored.stored_by = upload.stored_by;
+  stored.tenant = upload.tenant;
+  stored.replicas = upload.wanted.replicas;
+  stored.code = upload.wanted.code;
+  stored.classes = upload.wanted.classes;
+  return take_facts(stored);
+}
+
+CopyRequirement CopyRecorder::rule_of(const Upload& upload) const {
+  CopyRequirement rule{upload.required};
+  if (options_.holders) rule.domains = std::bind_front(&ChunkHolders::domains, options_.holders);
+  return rule;
+}
+
+Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
+  CO_RETURN_IF_ERROR(co_await check_seals(copies));
   CO_ASSIGN_OR_RETURN(Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
+  for (StoredCopies& stored : copies) CO_RETURN_IF_ERROR(complete(stored, upload_record));
   const std::uint64_t growth = upload_record.tenant ? growth_by_recording(copies, options_) : 0;
   const auto space = co_await chunks_.tenant_space->reserve(upload_record.limited_tenant(), growth);
   // What a member has stored would stay uncounted without a record.
   if (!space.ok() && (space.is(Code::cancelled) || !copies.front().by_member)) co_return space.error();
-  CopyRequirement rule{upload_record.required};
-  if (options_.holders) rule.domains = std::bind_front(&ChunkHolders::domains, options_.holders);
+  const CopyRequirement rule = rule_of(upload_record);
   kill_point(env_, kill_points::kAddingCopies);
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
-  for (StoredCopies& stored : copies) {
-    stored.stored_by = upload_record.stored_by;
-    stored.tenant = upload_record.tenant;
-    stored.replicas = upload_record.wanted.replicas;
-    stored.code = upload_record.wanted.code;
-    stored.classes = upload_record.wanted.classes;
+  for (StoredCopies& stored : copies)
     co_await tasks.start(add_checked(env_, chunks_, options_, std::move(stored), upload, rule, timeout));
-  }
   const Status status = co_await tasks.join();
   kill_point(env_, kill_points::kCopiesAdded);
   co_return status;
+}
+
+Task<Result<std::uint64_t>> CopyRecorder::plan_copies(BatchPlan& plan, StoredCopies stored, const Direct& direct,
+                                                      Duration timeout) {
+  const Upload& upload = direct.committed;
+  const std::optional<dht::Key> fence = chunks_.fence_near(stored.chunk);
+  if (!fence) co_return Error(Code::busy, "the node is starting");
+  plan.require_version(*fence, direct.fence);
+  ChunkRecords::Versioned known;
+  if (!direct.seems_new) {
+    CO_ASSIGN_OR_RETURN(const dht::Version version, co_await chunks_.fence_version(stored.chunk, timeout));
+    if (version != direct.fence) co_return Error(Code::forgotten, "the receipts have expired; send the chunk again");
+    CO_ASSIGN_OR_RETURN(known, co_await chunks_.read(stored.chunk, timeout));
+  }
+  const CopyRequirement rule = rule_of(upload);
+  Status planned = complete(stored, upload);
+  if (planned.ok()) planned = chunks_.plan_copies(plan, known, stored, direct.upload, upload, rule);
+  if (planned.is(Code::permission_denied) && options_.prove) {
+    CO_RETURN_IF_ERROR(co_await prove_all(env_, chunks_, options_, stored, timeout));
+    CO_ASSIGN_OR_RETURN(known, co_await chunks_.read(stored.chunk, timeout));
+    planned = chunks_.plan_copies(plan, known, stored, direct.upload, upload, rule);
+  }
+  if (!planned.ok()) co_return Error(Code::forgotten, std::string(planned.error().message()));
+  kill_point(env_, kill_points::kAddingCopies);
+  co_return upload.tenant ? growth_by_recording(std::span(&stored, 1), options_) : 0;
+}
+
+Task<Status> CopyRecorder::abandon(StoredCopies stored, Direct direct, Duration timeout) {
+  CO_RETURN_IF_ERROR(complete(stored, direct.committed));
+  if (const auto& layout = stored.receipts.front().layout) stored.code = layout->code;
+  co_return co_await chunks_.add_garbage(std::move(stored), direct.fence, timeout);
 }
 
 Task<Status> CopyRecorder::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {

@@ -18,6 +18,18 @@ class CopyRecorder {
   static constexpr Duration kAddingMax = seconds(60);
   // Fails with `invalid_argument` when the signature of a receipt is invalid.
   Task<Status> add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout);
+  // The two steps of the same for a direct upload, which has no record. The first one verifies the signatures.
+  Task<Status> check_seals(const std::vector<StoredCopies>& copies);
+  struct Direct {
+    UploadKey upload;
+    Upload committed;        // the record that it would have
+    dht::Version fence = 0;  // as the client knew it
+    bool seems_new = false;  // the conditions are likely to hold, so nothing is read
+  };
+  // Returns by how much the footprint of a tenant grows. `forgotten` if the copies do not count.
+  Task<Result<std::uint64_t>> plan_copies(BatchPlan& plan, StoredCopies stored, const Direct& direct, Duration timeout);
+  // The commit was refused. Otherwise its copies would stay as orphans, and take the space of a tenant for minutes.
+  Task<Status> abandon(StoredCopies stored, Direct direct, Duration timeout);
   // Adds references to existing chunks, which the client may read.
   Task<Status> refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout);
   // The node may be evicted until `decided_by`: until this is known everywhere, no copy on it is recorded. Returns when
@@ -28,6 +40,9 @@ class CopyRecorder {
  private:
   Task<Status> record_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout);
   bool counts(const NodeId& holder) const;
+  // Drops the receipts that do not count, and takes all else from the others and from the upload.
+  Status complete(StoredCopies& stored, const Upload& upload) const;
+  CopyRequirement rule_of(const Upload& upload) const;
 
   Env& env_;
   ChunkRecords& chunks_;

@@ -48,6 +48,7 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
       edited_nodes_(nodes, kEditedNodesMax),
       file_mutexes_(env.loop()),
       edit_memory_(options_.edit_bytes_max),
+      direct_commits_(env.loop(), 1),
       rewrites_of_party_(env.loop(), kRewritesOfParty),
       rewrites_(env.loop(), kRewritesMax),
       follow_ups_(env.loop(), options_.follow_ups_max),
@@ -58,6 +59,10 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
                             .committed = [this](const UploadKey& upload) { follow(upload); },
                             .has_disks = [this](const std::string& name) { return chunks_.has_disks(name); },
                             .has_tier = [this](const std::string& name) { return chunks_.has_tier(name); }};
+  chunks_.fence_near = [&keys = names_.tree().partition_keys()](const Id& near) -> std::optional<dht::Key> {
+    if (keys.bins().empty()) return std::nullopt;
+    return key_of(keys.bin_near(near), RecordKind::receipt_fence);
+  };
   for (unsigned i = 0; i < options_.follow_up_workers; ++i) group_.spawn(work());
 }
 
@@ -163,14 +168,10 @@ Task<Result<Inode>> FileService::store_small(Caller caller, std::string path, By
                     std::move(change));
 }
 
-Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string path, std::uint8_t replicas,
-                                                    Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, timeout));
+Task<Result<OpenedUpload>> FileService::upload_rules(const ChangeTarget& at, std::uint8_t replicas, Duration timeout) {
+  const Caller& caller = at.caller;
   OpenedUpload opened;
   CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), at.directory.id, timeout));
-  if (caller.belongs_to_tenant()) {
-    CO_ASSIGN_OR_RETURN(opened.bytes_max, co_await quota_bytes_in(names_.tree(), at.directory.id, timeout));
-  }
   const std::size_t nodes = options_.active().disks;
   if (nodes == 0) co_return Error(Code::too_few_nodes, "no node accepts data");
   if (replicas > 0) {
@@ -184,17 +185,34 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
                                                std::to_string(nodes) + " accept data");
   }
   opened.required = options_.required_for(opened.policy.replicas_min);
-  Upload upload_record{
-      .wanted = opened.policy.protection(), .required = opened.required, .stored_by = stored_by(caller)};
-  upload_record.by_other = !caller.belongs_to_tenant();
-  upload_record.tenant = opened.tenant = upload_record.by_other ? tenant_tag_at(at.path) : caller.tenant();
-  Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
-  CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, upload_record, timeout));
+  opened.tenant = caller.belongs_to_tenant() ? caller.tenant() : tenant_tag_at(at.path);
+  co_return opened;
+}
+
+Upload FileService::record_of(const OpenedUpload& opened, const Caller& caller) {
+  return {.wanted = opened.policy.protection(),
+          .required = opened.required,
+          .stored_by = stored_by(caller),
+          .tenant = opened.tenant,
+          .by_other = !caller.belongs_to_tenant()};
+}
+
+Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string path, std::uint8_t replicas,
+                                                    Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, timeout));
+  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await upload_rules(at, replicas, timeout));
+  if (caller.belongs_to_tenant()) {
+    CO_ASSIGN_OR_RETURN(opened.bytes_max, co_await quota_bytes_in(names_.tree(), at.directory.id, timeout));
+  }
+  const Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
+  CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, record_of(opened, caller), timeout));
   kill_point(env_, kill_points::kUploadOpened);
   co_return opened;
 }
 
 Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitRequest request, Change change) {
+  if (request.direct)
+    co_return co_await commit_direct(std::move(caller), std::move(path), std::move(request), std::move(change));
   Status checked = co_await check_manifest(caller, request.manifest, request.upload, change.timeout);
   if (checked.is(Code::permission_denied) && change.is_retry) {
     // The file may have been stored by this change, and replaced since: then the references are gone.
@@ -205,20 +223,18 @@ Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitR
   }
   CO_RETURN_IF_ERROR(std::move(checked));
   NewContent content = NewContent::in_chunks(std::move(request.manifest), request.upload);
-  content.keeps_uploads = request.keeps_uploads;
-  if (request.keeps_uploads) content.replaces = change.only_if.etag;
   co_return co_await commit_content(std::move(caller), std::move(path), std::move(content),
                                     std::move(request.attributes), std::move(change));
 }
 
 Task<Result<Inode>> FileService::commit_content(Caller caller, std::string path, NewContent content,
                                                 Attributes attributes, Change change) {
-  const UploadKey upload = *content.upload;
+  const std::optional<UploadKey> upload = content.upload;
   kill_point(env_, kill_points::kCommitting);
   CO_ASSIGN_OR_RETURN(Inode inode, co_await names_.put(std::move(caller), std::move(path), std::move(content),
                                                        std::move(attributes), std::move(change)));
   kill_point(env_, kill_points::kCommitted);
-  follow(upload);
+  if (upload) follow(*upload);
   co_return inode;
 }
 

@@ -73,6 +73,8 @@ class FileService {
   Task<Result<Inode>> store_small(Caller caller, std::string path, ByteVector content, Attributes attributes,
                                   Change change);
   Task<Result<OpenedUpload>> open_upload(Caller caller, std::string path, std::uint8_t replicas, Duration timeout);
+  // Changes nothing (docs/design/direct-uploads.md).
+  Task<Result<OpenedUpload>> open_direct(Caller caller, std::string path, UploadKind kind, Duration timeout);
   // `permission_denied` when the manifest names chunks that were not stored with the upload, unless the caller may read
   // everything anyway.
   Task<Result<Inode>> commit(Caller caller, std::string path, CommitRequest request, Change change);
@@ -116,6 +118,12 @@ class FileService {
   Task<Result<OpenedFile>> open_in(Namespace& names, Caller caller, std::string path, FollowSymlinks follow,
                                    bool content, Duration timeout);
 
+  // What an upload for this name must do.
+  Task<Result<OpenedUpload>> upload_rules(const ChangeTarget& at, std::uint8_t replicas, Duration timeout);
+  static Upload record_of(const OpenedUpload& opened, const Caller& caller);
+  Task<Result<Inode>> commit_direct(Caller caller, std::string path, CommitRequest request, Change change);
+
+  class DirectCommit;
   class Edit;
   class FileTask;
   class Consolidation;
@@ -180,6 +188,7 @@ class FileService {
   // The results of the last ones that no request has taken yet, by file and ETag of its manifest.
   static constexpr std::size_t kVersionCopiesMax = 256;
   LruCache<std::pair<Id, chunker::Etag>, UploadKey> referred_{kVersionCopiesMax};
+  KeyedSemaphore direct_commits_;  // by chunk and access key: they would conflict in its record
   // They limit the compactions and repackings that are at work: for each party, and for all.
   KeyedSemaphore rewrites_of_party_;
   Semaphore rewrites_;

@@ -20,6 +20,9 @@ class LocalMetadataClient final : public MetadataClient {
   Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override {
     return service_.open_upload(caller_, std::move(path), replicas, timeout);
   }
+  Task<Result<OpenedUpload>> open_direct(std::string path, UploadKind kind, bool, Duration timeout) override {
+    return service_.open_direct(caller_, std::move(path), kind, timeout);
+  }
   Task<Status> renew_upload(UploadKey upload, Duration timeout) override {
     return service_.chunks().renew_upload(upload, timeout);
   }

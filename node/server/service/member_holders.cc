@@ -20,6 +20,13 @@ Task<Result<Receipt>> MemberHolders::put(NodeId node, ChunkId chunk, std::uint16
   co_return co_await service_.put(chunk, std::move(stored), form, existed);
 }
 
+Task<Result<Receipt>> MemberHolders::put_and_sync(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                                  Duration timeout) {
+  if (node != self_) co_return co_await others_.put_and_sync(node, chunk, form, std::move(stored), timeout);
+  CO_ASSIGN_OR_RETURN(Receipt staged, co_await put(node, chunk, form, std::move(stored), timeout));
+  co_return co_await service_.sync_one(std::move(staged));
+}
+
 Task<Result<Receipt>> MemberHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
   if (node != self_) co_return co_await others_.touch(node, chunk, timeout);
   co_return co_await service_.touch(chunk);

@@ -26,6 +26,8 @@ class MemberHolders final : public ChunkHolders {
   bool distant() override { return others_.distant(); }
   Instant last_progress(const NodeId& node) override { return others_.last_progress(node); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
+  Task<Result<Receipt>> put_and_sync(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                     Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout) override;
   Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,

@@ -14,6 +14,8 @@ constexpr std::size_t kAddChunksMax = 1024;
 Task<Result<OpenedUpload>> serve_open_upload(FileService& service, net::RequestContext context,
                                              net::OpenUploadRequest request) {
   const Duration timeout = time_left(service.env(), context);
+  if (request.kind != UploadKind::recorded)
+    return service.open_direct(service.caller_of(context), std::move(request.path), request.kind, timeout);
   return service.open_upload(service.caller_of(context), std::move(request.path), request.replicas, timeout);
 }
 

@@ -71,7 +71,10 @@ TEST_CASE("a short store reserves its length, and a chunk if it turns out to be 
     StoreOptions options;
     options.memory = &memory;
     options.expected_bytes = 100'000;
-    REQUIRE(rig.store("/f", random_bytes(size, 1), options).ok());
+    const ByteVector content = random_bytes(size, 1);
+    MemorySource bytes(content);
+    ByteSource& of_unknown_length = bytes;
+    REQUIRE(rig.run([&](Env&) { return rig.storer.store("/f", of_unknown_length, options); }).ok());
     EXPECT_EQ(memory.reserved, size == 100'000 ? size + 1 : kChunkSizeDefault);
     EXPECT(*rig.fetch("/f") == random_bytes(size, 1));
   }

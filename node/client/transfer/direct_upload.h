@@ -1,0 +1,36 @@
+// Stores a file of one chunk with a single commit, and without an upload record (docs/design/direct-uploads.md).
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "node/client/transfer/storer.h"
+
+namespace vnetfs::node {
+
+class DirectUpload {
+ public:
+  // The arguments must outlive it.
+  DirectUpload(Env& env, MetadataClient& files, ChunkHolders& holders, const StoreOptions& options)
+      : env_(env), files_(files), holders_(holders), options_(options) {}
+
+  // `prefix`: what has been read from the source. Returns nothing if the file needs a recorded upload, and adds to the
+  // prefix what has been read meanwhile.
+  Task<Result<std::optional<Inode>>> store(std::string path, StreamPrefix& prefix, ByteSource& source);
+  const SendStats& stats() const { return stats_; }
+
+ private:
+  // Nothing if the source is longer than `size`, or has a hole.
+  Task<Result<std::optional<chunker::ChunkBuffer>>> read(std::size_t size, StreamPrefix& prefix, ByteSource& source);
+  // Returns the receipts for enough durable copies.
+  Task<Result<std::vector<Receipt>>> send(const OpenedUpload& upload, const chunker::StoredChunk& chunk);
+  Task<Result<Inode>> commit(std::string path, const chunker::StoredChunk& chunk, DirectCopies copies);
+
+  Env& env_;
+  MetadataClient& files_;
+  ChunkHolders& holders_;
+  const StoreOptions& options_;
+  SendStats stats_;
+};
+
+}  // namespace vnetfs::node
