@@ -83,6 +83,11 @@ def private_chunks(cluster, boss):
     boss.run("store", "-", ACME + "/a/b/guess", stdin=SECRET)
     cluster.run("store", "-", ACME + "/a/again", stdin=SECRET)
     expect(chunk(ACME + "/a/b/guess") == chunk(ACME + "/a/again") != chunk(RIVAL + "/plan"), "chunks are shared within a tenant only")
+    # Their ids do not depend on the partition, unlike those of direct uploads.
+    for top in ACME, RIVAL:
+        cluster.run("store", "--replicas", "3", "-", top + "/recorded", stdin=SECRET)
+    expect(chunk(ACME + "/recorded") != chunk(RIVAL + "/recorded"), "each tenant has a salt of its own")
+    cluster.run("rm", RIVAL + "/recorded")
     if can_mount():
         with boss.mount(ACME) as top:
             write(top + "/a/mounted", SECRET)
@@ -92,7 +97,7 @@ def private_chunks(cluster, boss):
     cluster.run("backup", "verify", cluster.file("backup"))
     cluster.run("restore", cluster.file("backup"), ACME + "/restored")
     expect(boss.run("cat", ACME + "/restored/plan") == SECRET, "salted chunks are backed up")
-    expect(chunk(ACME + "/restored/plan") == chunk(ACME + "/a/again"), "a restored file has the salt of its new place")
+    expect(chunk(ACME + "/restored/plan") == chunk(ACME + "/recorded"), "a restored file has the salt of its new place")
 
 
 def ransomware(cluster, boss):

@@ -256,7 +256,7 @@ std::vector<cli::Command> transfer_commands() {
       "lists and the extended attributes user.* are kept, and with -r also links and special files.\n"
       "With -r, local files that cannot be read are listed at the end, and the exit status is 1.\n"
       "Chunks of 64 KiB and more that the cluster already has are not sent again, so repeating an interrupted store\n"
-      "is fast."));
+      "is fast. For a file of a single chunk, this usually holds only within its top directory."));
   all.push_back(cli::declare(
       "Files", "fetch", "SRC... DST", "fetch files, or write them to standard output (-)", remote::with_files(fetch),
       {{"--recursive", "", "fetch directories and their contents", 'r'},

@@ -60,7 +60,8 @@ Task<Result<net::EncodedChunk>> StripeSender::find_or_send(NodeId encoder, net::
     if (asked == encoder) asked = request.targets[1];
   }
   Result<net::EncodedChunk> found = Code::not_found;
-  if (stored.size() >= options_.probe_from) found = co_await ask(asked, request, Buffer());
+  // A stripe with another layout would refuse the new one. A direct upload is then repeated, and others lose the code.
+  if (!options_.sync_each || stored.size() >= options_.probe_from) found = co_await ask(asked, request, Buffer());
   if (found.ok()) stats_.copies_found += found->receipts.size();
   // A gateway also codes for limited keys, since its clients do not see how a chunk was stored.
   const bool sends = found.is(Code::not_found) || (found.is(Code::permission_denied) && holders_.own.encode);

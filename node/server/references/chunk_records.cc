@@ -176,7 +176,7 @@ Status ChunkRecords::plan_copies(BatchPlan& plan, const Versioned& known, const 
                                  const Upload& committed, const CopyRequirement& rule) const {
   RETURN_IF_ERROR(plan_record(plan, known, stored, rule));
   Reference reference = reference_to(stored, upload);
-  mark_confirmed(reference, committed);
+  mark_confirmed(reference, committed, *this);
   plan.write(reference_key(stored.chunk, upload.id), encode_record(reference));
   return Status();
 }

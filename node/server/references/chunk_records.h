@@ -73,9 +73,8 @@ class ChunkRecords {
   Task<Result<std::optional<ChunkRecord>>> change_references(ChunkId chunk, std::vector<Id> uploads, Protection wanted,
                                                              TenantTag tenant, Duration timeout);
   // Completes a committed upload: its references name the inode from now on, and the upload record is removed.
-  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, Duration timeout) {
-    return confirm(upload, nodes, false, timeout);
-  }
+  // `overdue`: as for resolve_upload().
+  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, Duration timeout, bool overdue = false);
   // Called when the writer gives up. `precondition_failed` when the upload is committed.
   Task<Status> abort_upload(UploadKey upload, Duration timeout);
 
@@ -152,9 +151,7 @@ class ChunkRecords {
   Task<Result<bool>> commit(BatchPlan plan, Duration timeout);
   // Writes or erases a record. False if it does not have this version any more.
   Task<Result<bool>> replace(dht::Key key, dht::Version version, std::optional<ByteVector> value, Duration timeout);
-  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool overdue, Duration timeout);
   Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, const Upload& committed, Duration timeout);
-  void mark_confirmed(Reference& reference, const Upload& committed) const;
   Status plan_record(BatchPlan& plan, const Versioned& known, const StoredCopies& stored,
                      const CopyRequirement& rule) const;
   // Raises the receipt fence, unless it was raised after this version of the chunk's record.
@@ -166,5 +163,8 @@ class ChunkRecords {
   Env& env_;
   dht::Records& records_;
 };
+
+// A storage class that the cluster does not have is ignored.
+void mark_confirmed(Reference& reference, const Upload& committed, const ChunkRecords& chunks);
 
 }  // namespace vnetfs::node

@@ -15,10 +15,10 @@ void require_unreferenced(BatchPlan& plan, const ChunkId& chunk, dht::SnapshotEp
 
 }  // namespace
 
-void ChunkRecords::mark_confirmed(Reference& reference, const Upload& committed) const {
+void mark_confirmed(Reference& reference, const Upload& committed, const ChunkRecords& chunks) {
   reference.confirmed = true;
   reference.inode = committed.inode;
-  if (has_class(committed.storage_class)) reference.classes = ClassPolicy::always(committed.storage_class);
+  if (chunks.has_class(committed.storage_class)) reference.classes = ClassPolicy::always(committed.storage_class);
 }
 
 Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, const Upload& committed,
@@ -30,14 +30,14 @@ Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, co
     if (!record) co_return Status();
     CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record->value));
     if (reference.confirmed) co_return Status();
-    mark_confirmed(reference, committed);
+    mark_confirmed(reference, committed, *this);
     CO_ASSIGN_OR_RETURN(bool done, co_await replace(key, record->version, encode_record(reference), timeout));
     if (done) co_return Status();
   }
   co_return Code::busy;
 }
 
-Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, bool overdue, Duration timeout) {
+Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, Duration timeout, bool overdue) {
   dht::Key key = upload_key(name);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
@@ -88,7 +88,7 @@ Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, 
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
   if (upload.state == UploadState::committed)
-    co_return co_await confirm(name, nodes, overdue && record->version == version, timeout);
+    co_return co_await confirm(name, nodes, timeout, overdue && record->version == version);
   if (upload.state == UploadState::open && record->version != version) co_return Status();
   std::optional<ByteVector> next;
   if (std::exchange(upload.state, UploadState::aborted) == UploadState::open) next = encode_record(upload);
