@@ -4,6 +4,7 @@
 
 #include "base/block_allocator.h"
 #include "base/check.h"
+#include "base/hash.h"
 
 namespace vnetfs {
 
@@ -58,10 +59,17 @@ Buffer Buffer::copy_of(ByteView bytes) {
 
 Buffer Buffer::slice(std::size_t offset, std::size_t length) const {
   CHECK(offset <= size_ && length <= size_ - offset);
-  Buffer part = *this;
-  part.data_ += offset;
+  Buffer part;
+  part.block_ = block_;
+  part.data_ = data_ + offset;
   part.size_ = length;
   return part;
+}
+
+std::vector<std::uint64_t> Buffer::block_checksums() const { return checksums_ ? *checksums_ : xxh3_of_blocks(view()); }
+
+void Buffer::keep_block_checksums() {
+  if (!checksums_) checksums_ = std::make_shared<const std::vector<std::uint64_t>>(xxh3_of_blocks(view()));
 }
 
 }  // namespace vnetfs

@@ -45,11 +45,20 @@ class Buffer {
   ByteView view() const { return {data_, size_}; }
   operator ByteView() const { return view(); }  // NOLINT(google-explicit-constructor)
   // Only before the buffer is shared.
-  MutableBytes writable() { return {data_, size_}; }
+  MutableBytes writable() {
+    checksums_.reset();
+    return {data_, size_};
+  }
   Buffer slice(std::size_t offset, std::size_t length) const;
+
+  // One XXH3 checksum for every kChunkCheckBlock bytes. Frames and stored values use the same ones.
+  std::vector<std::uint64_t> block_checksums() const;
+  // Computes them once for this buffer and all later copies of it; slices do not inherit them.
+  void keep_block_checksums();
 
  private:
   std::shared_ptr<std::uint8_t> block_;
+  std::shared_ptr<const std::vector<std::uint64_t>> checksums_;
   std::uint8_t* data_ = nullptr;
   std::size_t size_ = 0;
 };

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/id.h"
@@ -13,10 +14,18 @@ namespace vnetfs {
 
 std::uint64_t xxh3(ByteView bytes);
 std::uint64_t xxh3(ByteView bytes, std::uint64_t seed);
+// One checksum for every kChunkCheckBlock bytes.
+std::vector<std::uint64_t> xxh3_of_blocks(ByteView bytes);
 
 Id sha256(ByteView bytes);
 // HMAC-SHA-256.
 Id hmac_sha256(ByteView key, ByteView message);
+
+// The bytes that the calling thread has hashed so far. Tests count the passes over data with them.
+struct HashedBytes {
+  std::uint64_t xxh3 = 0, sha256 = 0;
+};
+HashedBytes hashed_bytes();
 
 // Incremental SHA-256. finish() resets it.
 class Sha256 {

@@ -94,6 +94,7 @@ StoredChunk pack(ChunkBuffer buffer, PackOptions options) {
   chunk.memory = stored.size();
   stored = stored.slice(0, header.stored_size());
   encode_header(header, stored.writable().first(kHeaderSize));
+  stored.keep_block_checksums();  // for all its copies
   chunk.stored = std::move(stored);
   return chunk;
 }

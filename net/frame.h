@@ -66,6 +66,7 @@ Result<FrameHeader> load_header(const std::uint8_t* in, std::uint8_t version = k
 
 // The checksum of a body: XXH3, or 0 if it is empty.
 std::uint64_t body_checksum(ByteView body);
+std::uint64_t payload_checksum(const Buffer& payload);
 
 inline constexpr std::size_t kReasonMax = 512;  // bytes of text in an error or goodbye; longer texts are truncated
 

@@ -147,8 +147,12 @@ Result<bool> FrameParser::read_payload() {
   if (payload_filled_ < payload_.size()) return false;
   frame_.payload = std::exchange(payload_, Buffer());
   payload_filled_ = 0;
-  if ((frame_.header.flags & kFlagPayloadChecksum) && xxh3(frame_.payload) != frame_.header.payload_checksum)
-    return Error(Code::bad_message, "payload checksum mismatch");
+  if (frame_.header.flags & kFlagPayloadChecksum) {
+    // For the store or the next frame that gets the payload.
+    if (frame_.payload.size() > kChunkCheckBlock) frame_.payload.keep_block_checksums();
+    if (payload_checksum(frame_.payload) != frame_.header.payload_checksum)
+      return Error(Code::bad_message, "payload checksum mismatch");
+  }
   state_ = State::done;
   return true;
 }

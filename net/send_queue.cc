@@ -56,7 +56,7 @@ Status SendQueue::finish_frame(Priority priority, std::size_t start, FrameHeader
   header.body_length = static_cast<std::uint32_t>(body.size());
   header.body_checksum = body_checksum(body);
   header.payload_length = static_cast<std::uint32_t>(payload.size());
-  if (header.flags & kFlagPayloadChecksum) header.payload_checksum = xxh3(payload);
+  if (header.flags & kFlagPayloadChecksum) header.payload_checksum = payload_checksum(payload);
   store_header(header, segment.bytes.data() + start);
   bytes_ += size;
   if (!is_request(header)) {

@@ -79,7 +79,7 @@ ByteVector segment_from(Input& in, std::uint32_t number, const Cipher* cipher) {
     std::size_t at = bytes.size();
     bytes.resize(at + record.record_bytes());
     std::vector<std::uint64_t> sums =
-        record.encrypted ? seal_value(record, value, value, *cipher) : value_checksums(value);
+        record.encrypted ? seal_value(record, value, value, *cipher) : xxh3_of_blocks(value);
     encode_record(record, sums, segment_checksum_seed(kStore, number),
                   MutableBytes(bytes).subspan(at, record.prefix_bytes()), cipher);
     std::copy(value.begin(), value.end(), bytes.begin() + static_cast<std::ptrdiff_t>(at + record.prefix_bytes()));

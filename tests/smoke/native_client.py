@@ -22,11 +22,18 @@ XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
 XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
 
 # `code`: OK or that of the error; `body`: the fields of the response, or the text of the error.
+CHECKED_BLOCK = 64 * 1024
 Answer = collections.namedtuple("Answer", "code body payload")
 
 
 def checksum(data):
     return XXH3(data, len(data)) if data else 0
+
+
+def payload_checksum(data):
+    if len(data) <= CHECKED_BLOCK:
+        return checksum(data)
+    return checksum(b"".join(struct.pack("<Q", checksum(data[at:at + CHECKED_BLOCK])) for at in range(0, len(data), CHECKED_BLOCK)))
 
 
 def sized(data):
@@ -108,7 +115,7 @@ class NativeClient:
     @staticmethod
     def frame(kind, request, method=0, body=b"", payload=b"", deadline_ms=0):
         header = b"VXNF" + struct.pack("<BBHH2xIQIIQQ", 1, kind, method, bool(payload), deadline_ms, request, len(body),
-                                       len(payload), checksum(body), checksum(payload))
+                                       len(payload), checksum(body), payload_checksum(payload))
         return header + struct.pack("<Q", checksum(header)) + body + payload
 
     def receive(self):

@@ -120,14 +120,6 @@ std::optional<std::uint32_t> parse_index_name(std::string_view name) { return pa
 
 // --- records ---
 
-std::vector<std::uint64_t> value_checksums(ByteView value) {
-  std::vector<std::uint64_t> checksums;
-  checksums.reserve(check_blocks(static_cast<std::uint32_t>(value.size())));
-  for (; !value.empty(); value = value.subspan(std::min(value.size(), kChunkCheckBlock)))
-    checksums.push_back(xxh3(value.first(std::min(value.size(), kChunkCheckBlock))));
-  return checksums;
-}
-
 std::vector<std::uint64_t> seal_value(const RecordHeader& header, ByteView value, MutableBytes out,
                                       const Cipher& cipher) {
   CHECK(header.encrypted && value.size() == header.length && out.size() == header.length);

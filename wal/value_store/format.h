@@ -122,8 +122,6 @@ struct RecordHeader {
   bool erases() const { return kind == RecordKind::tombstone || kind == RecordKind::quarantine; }
 };
 
-// One XXH3 checksum for every kChunkCheckBlock bytes.
-std::vector<std::uint64_t> value_checksums(ByteView value);
 // Encrypts each block of `value` to `out`, which has the same size. Uses id, length and form of the header. Returns the
 // `checksums` for encode_record(): those of `out`, the nonce and the tags. They stay valid when the record is moved.
 std::vector<std::uint64_t> seal_value(const RecordHeader& header, ByteView value, MutableBytes out,

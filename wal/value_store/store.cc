@@ -210,7 +210,7 @@ Task<Result<PutResult>> ValueStore::append_value(Id id, Buffer bytes, std::uint1
   record.value = stored.view();
   auto work = [&] {
     return header.encrypted ? seal_value(header, bytes, stored.writable(), *core.options.cipher)
-                            : value_checksums(bytes);
+                            : bytes.block_checksums();
   };
   if (core.needs_pool(bytes.size())) {
     record.checksums = co_await core.env.pool().run(work);

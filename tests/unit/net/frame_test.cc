@@ -1,6 +1,9 @@
 #include "net/frame.h"
 
+#include <set>
+
 #include "base/hash.h"
+#include "base/limits.h"
 #include "net/frame_parser.h"
 #include "net/limits.h"
 #include "net/messages/message_table.h"
@@ -158,6 +161,25 @@ TEST_CASE("headers with valid checksums but invalid fields are refused") {
   EXPECT(as(Kind::ping, [](FrameHeader& h) { h.method = 0, h.body_length = 1; }).is(Code::bad_message));
   EXPECT(as(Kind::goodbye, no_method).is(Code::bad_message));
   EXPECT(as(Kind::goodbye, [](FrameHeader& h) { h.method = 0, h.request_id = 0; }).ok());
+}
+
+TEST_CASE("the checksum of a large payload covers each byte and the order of its blocks") {
+  Buffer payload = Buffer::allocate(2 * kChunkCheckBlock + 1);
+  const MutableBytes bytes = payload.writable();
+  std::ranges::fill(bytes, 0);
+  bytes[1] = 1;
+  std::set<std::uint64_t> checksums = {payload_checksum(payload)};
+  std::swap(bytes[1], bytes[kChunkCheckBlock + 1]);
+  EXPECT(checksums.insert(payload_checksum(payload)).second);
+  for (const std::size_t at : {std::size_t(0), kChunkCheckBlock, 2 * kChunkCheckBlock}) {
+    payload.keep_block_checksums();
+    payload.writable()[at] ^= 2;
+    EXPECT(checksums.insert(payload_checksum(payload)).second);
+  }
+  payload.keep_block_checksums();
+  EXPECT(checksums.contains(payload_checksum(payload)));
+  const Buffer part = payload.slice(1, 2 * kChunkCheckBlock);
+  EXPECT_EQ(payload_checksum(part), payload_checksum(Buffer::copy_of(part)));
 }
 
 TEST_CASE("frames are parsed completely and in order, however the reads are split") {

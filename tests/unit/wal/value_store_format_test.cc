@@ -26,7 +26,7 @@ wal::values::RecordHeader golden_header() {
 ByteVector golden_record(std::uint64_t seal) {
   wal::values::RecordHeader header = golden_header();
   ByteVector bytes(header.prefix_bytes());
-  encode_record(header, value_checksums(as_bytes("hello chunk")), seal, bytes);
+  encode_record(header, xxh3_of_blocks(as_bytes("hello chunk")), seal, bytes);
   return bytes;
 }
 }  // namespace
