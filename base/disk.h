@@ -17,7 +17,8 @@ struct OpenOptions {
   bool exclusive = false;  // with create: fail with `exists` if the file exists; else: claim a block device
   bool read_only = false;
   bool truncate = false;
-  bool direct = false;  // O_DIRECT if supported: offsets, sizes and buffers aligned to 4096
+  bool direct = false;    // O_DIRECT if supported: offsets, sizes and buffers aligned to 4096
+  bool streamed = false;  // writes of large pieces bypass the page cache if supported; nothing needs to be aligned
 
   OpenOptions() {}
 };

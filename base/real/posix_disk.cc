@@ -20,6 +20,7 @@
 #include <string>
 
 #include "base/real/direct_reader.h"
+#include "base/real/direct_writer.h"
 #include "base/real/disk_hardware.h"
 #include "base/real/system_error.h"
 #include "base/yield.h"
@@ -37,6 +38,8 @@ constexpr std::size_t kPiecesPerCall = 256;
 // For larger writes the page cache allocates large blocks, for which the host of a virtual machine may have to find
 // memory first: up to ten times slower than copying.
 constexpr std::size_t kCachedBytesPerCall = 256 << 10;
+// Smaller pieces gain little without the cache, and their first readers lose a third of their speed.
+constexpr std::size_t kStreamedPieceMin = 2 << 20;
 
 iovec vector_of(ByteView bytes) { return {const_cast<std::uint8_t*>(bytes.data()), bytes.size()}; }
 
@@ -64,6 +67,7 @@ class PosixFile final : public File {
   struct Opened {
     int descriptor = -1;
     bool direct = false;                          // O_DIRECT is in effect
+    bool streamed = false;                        // as in OpenOptions, for a file on a device
     bool device = false;                          // a block device
     bool in_memory = false;                       // tmpfs or ramfs: no operation waits for a device
     std::unique_ptr<DirectReader> direct_reader;  // of a device; may be null
@@ -100,6 +104,7 @@ class PosixFile final : public File {
     struct statfs system;
     opened.in_memory =
         ::fstatfs(opened.descriptor, &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
+    opened.streamed = options.streamed && !opened.in_memory;
     return opened;
   }
 
@@ -226,6 +231,17 @@ class PosixFile final : public File {
   }
 
   Status write_now(std::uint64_t offset, std::span<const ByteView> pieces) const {
+    auto is_large = [](ByteView piece) { return piece.size() >= kStreamedPieceMin; };
+    if (!opened_.streamed || std::ranges::none_of(pieces, is_large)) return write_pieces_now(offset, pieces);
+    const PagedWrite write(offset, pieces);
+    RETURN_IF_ERROR(write_pieces_now(write.head.offset, write.head.pieces));
+    const int error = write_direct(descriptor_, write.pages);
+    if (error != 0 && error != ENOTSUP) return file_error(error, "write", path_);
+    if (error != 0) RETURN_IF_ERROR(write_pieces_now(write.pages.offset, write.pages.pieces));
+    return write_pieces_now(write.tail.offset, write.tail.pieces);
+  }
+
+  Status write_pieces_now(std::uint64_t offset, std::span<const ByteView> pieces) const {
     std::array<iovec, kPiecesPerCall> vectors;
     const std::size_t bytes_per_call = opened_.direct ? SIZE_MAX : kCachedBytesPerCall;
     std::size_t piece = 0, skip = 0;  // where the next call begins

@@ -27,8 +27,9 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "repacking": [("tenant-overwrites", 1)], "listings": [("s3-listings", 4)],
              "impaired": [("half-failure", 4), ("half-failure-of-all", 2)], "links": [("slow-links", 3)],
              "direct": [("direct-uploads", 4)], "idle": [("idle-groups", 10)], "rest": [("idle-cluster", 3), ("half-failure-at-rest", 3)]}
-# By folder: the program and the source of a test that compares with a model, on a simulated disk.
-MODEL_TESTS = {"tables": ("test_dht", "tables_test.cc"), "backups": ("test_tools", "backup_test.cc")}
+# By folder: the program and the source of a test that compares with a model.
+MODEL_TESTS = {"tables": ("test_dht", "tables_test.cc"), "backups": ("test_tools", "backup_test.cc"),
+               "pages": ("test_base", "direct_writer_test.cc")}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
 ROUNDS_ALONE = min(ROUNDS, 5)
 # {name: folder}

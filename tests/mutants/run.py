@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """run.py BUILD [NAME…]: plants the bugs of this folder, one at a time, and prints the first seed that detects each. Exits
-with 1 if one is not detected. BUILD contains vortex-sim, test_dht and test_tools, built by ninja."""
+with 1 if one is not detected. BUILD contains vortex-sim, test_base, test_dht and test_tools, built by ninja."""
 
 import os
 import sys

@@ -21,6 +21,7 @@ Task<Status> SegmentFiles::create(std::shared_ptr<Segment> segment) {
   OpenOptions options;
   options.create = true;
   options.exclusive = true;
+  options.streamed = true;
   CO_ASSIGN_OR_RETURN(auto file, co_await env_.disk().open(segment->path, options));
   make_space();
   segment->file = std::move(file);

@@ -1,0 +1,76 @@
+#include "base/real/direct_writer.h"
+
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
+#include <algorithm>
+#include <array>
+
+#include "base/disk.h"
+#include "base/limits.h"
+#include "tests/unit/base/real_world.h"
+
+using namespace vnetfs;
+
+namespace {
+
+// Others may cache everything.
+bool bypasses_cache(const std::string& path) {
+  struct statfs system;
+  return ::statfs(path.c_str(), &system) == 0 &&
+         (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC);
+}
+
+Task<void> append_streamed(Env& env) {
+  const TestDirectory directory("/var/tmp");
+  OpenOptions options;
+  options.create = options.streamed = true;
+  auto opened = co_await env.disk().open(directory / "streamed", options);
+  REQUIRE(opened.ok());
+  File& file = **opened;
+  const std::vector<std::size_t> sizes = {3 * kMiB, 72, kMiB, 5 * kMiB + 1, 4023, 4 * kMiB, 2 * kMiB + 4096, 3 * kMiB};
+  ByteVector expected;
+  for (const std::size_t size : sizes) {
+    const std::size_t offset = expected.size();
+    expected.resize(offset + size);
+    env.random().fill(MutableBytes(expected).subspan(offset));
+    const ByteView bytes = ByteView(expected).subspan(offset);
+    const std::array pieces = {bytes.first(64), ByteView(), bytes.subspan(64, size - 70), bytes.last(6)};
+    REQUIRE((co_await file.write_durable(offset, pieces)).ok());
+  }
+  ByteVector got(expected.size() + 1);
+  if (bypasses_cache(directory.path()))
+    EXPECT(file.read_cached(expected.size() - kMiB / 2, MutableBytes(got).first(kMiB / 4)).is(Code::busy));
+  const Result<std::size_t> size = co_await file.read_at(0, got);
+  REQUIRE(size.ok());
+  got.resize(*size);
+  EXPECT(equal(got, expected));
+}
+
+}  // namespace
+
+TEST_CASE("a write is divided at the boundaries of pages, and covers no byte around it") {
+  const ByteVector bytes(20'000);
+  for (const std::uint64_t offset : {0, 1, 4095, 4096, 10'000}) {
+    for (const std::size_t size : {0, 1, 4095, 4096, 4097, 8192, 20'000}) {
+      const std::array pieces = {ByteView(bytes).first(size / 3), ByteView(bytes).subspan(size / 3, size - size / 3)};
+      const PagedWrite write(offset, pieces);
+      std::size_t done = 0;
+      for (const PagedWrite::Range* range : {&write.head, &write.pages, &write.tail}) {
+        EXPECT_EQ(range->offset, offset + done);
+        for (const ByteView piece : range->pieces) {
+          EXPECT(piece.data() == bytes.data() + done);
+          done += piece.size();
+        }
+        EXPECT_EQ(range->offset + range->size, offset + done);
+      }
+      EXPECT_EQ(done, size);
+      EXPECT(std::max(write.head.size, write.tail.size) < 4096);
+      if (write.pages.size > 0) EXPECT_EQ((write.pages.offset | write.pages.size) % 4096, 0);
+    }
+  }
+}
+
+TEST_CASE("large writes to a streamed file bypass the cache, and keep the synced bytes before them") {
+  in_real_world(append_streamed);
+}
