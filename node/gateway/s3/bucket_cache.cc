@@ -30,27 +30,42 @@ BucketCache::BucketCache(Env& env, FindFile find, ReadPolicies policies, IsEncry
       find_(std::move(find)),
       policies_(std::move(policies)),
       is_encrypted_(std::move(is_encrypted)),
-      lookups_(env.loop(), kSettingLookupsAtOnce) {}
+      lookups_(env.loop(), kSettingLookupsAtOnce),
+      reading_(env.loop(), 1) {}
 
+// Requests that arrive during a read wait for it. They share its failure, or each would wait for a timeout in turn.
 Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
+  const Instant arrived = env_.now();
   const Known* known = known_.find(bucket);
-  if (known && env_.now() - known->asked < kBucketKnownFor) co_return known->settings;
-  auto settings = std::make_shared<BucketSettings>();
-  const auto path = path_of_bucket(bucket);
-  if (!path.ok()) co_return Settings(settings);
+  if (known && known->serves(arrived)) co_return known->settings;
   const LoopCharge shared(env_.loop());
+  CO_ASSIGN_OR_RETURN(const KeyedSemaphore::Permit turn, co_await reading_.acquire(bucket));
+  known = known_.find(bucket);
+  if (known && known->serves(arrived)) co_return known->settings;
+  const auto path = path_of_bucket(bucket);
+  if (!path.ok()) co_return std::make_shared<const BucketSettings>();
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
   const Instant asked = env_.now();
+  Result<Settings> settings = co_await read(*path);
+  if (!settings.is(Code::cancelled)) known_[bucket] = {.settings = settings, .asked = asked, .answered = env_.now()};
+  co_return settings;
+}
+
+bool BucketCache::Known::serves(Instant arrived) const {
+  return settings.ok() ? arrived - asked < kBucketKnownFor : arrived < answered;
+}
+
+Task<Result<BucketCache::Settings>> BucketCache::read(std::string path) {
+  auto settings = std::make_shared<BucketSettings>();
   // With the slash, a symbolic link is followed.
-  auto directory = co_await find_(*path + "/");
+  auto directory = co_await find_(path + "/");
   if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
   if (directory.ok()) read_settings(std::move(*directory), *settings);
   CO_ASSIGN_OR_RETURN(settings->policies, co_await policies_());
-  settings->access = settings->policies->find(*path);
+  settings->access = settings->policies->find(path);
   if (is_encrypted_) {
     CO_ASSIGN_OR_RETURN(settings->cluster_encrypted, co_await is_encrypted_());
   }
-  known_[bucket] = {.settings = settings, .asked = asked};
   co_return Settings(settings);
 }
 

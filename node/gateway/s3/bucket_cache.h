@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/env.h"
+#include "base/keyed_semaphore.h"
 #include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "node/gateway/objects/real_path.h"
@@ -56,15 +57,18 @@ class BucketCache {
 
  private:
   struct Known {
-    Settings settings;
-    Instant asked;
+    Result<Settings> settings = Settings();
+    Instant asked, answered;
+    bool serves(Instant arrived) const;
   };
+  Task<Result<Settings>> read(std::string path);
 
   Env& env_;
   const FindFile find_;
   const ReadPolicies policies_;
   const IsEncrypted is_encrypted_;
   Semaphore lookups_;
+  KeyedSemaphore reading_;  // by bucket
   static constexpr std::size_t kSettingsKnownMax = 1024;
   LruCache<std::string, Known> known_{kSettingsKnownMax};
 };
