@@ -10,3 +10,16 @@
 #include <asio/post.hpp>
 #include <asio/this_coro.hpp>
 #include <asio/use_awaitable.hpp>
+
+#include "base/frame_pool.h"
+
+template <>
+inline void* asio::detail::awaitable_frame_base<asio::any_io_executor>::operator new(std::size_t size) {
+  return vnetfs::allocate_frame(size);
+}
+
+template <>
+inline void asio::detail::awaitable_frame_base<asio::any_io_executor>::operator delete(void* pointer,
+                                                                                       std::size_t size) {
+  vnetfs::free_frame(pointer, size);
+}

@@ -10,16 +10,7 @@
 #include <utility>
 #include <vector>
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define VORTEX_REUSE_BLOCKS 0  // reuse would hide errors from the sanitizers
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define VORTEX_REUSE_BLOCKS 0
-#endif
-#endif
-#ifndef VORTEX_REUSE_BLOCKS
-#define VORTEX_REUSE_BLOCKS 1
-#endif
+#include "base/sanitizers.h"
 
 namespace vnetfs {
 
@@ -33,7 +24,7 @@ constexpr std::size_t kLargestKept = std::size_t(16) << 20;
 // huge pages would make that resident. So such blocks have classes of their own, and are mapped directly.
 constexpr std::size_t kHugePageSize = std::size_t(2) << 20, kChunkSlack = std::size_t(64) << 10;
 
-bool cached(std::size_t size) { return VORTEX_REUSE_BLOCKS != 0 && size <= kLargestKept; }
+bool cached(std::size_t size) { return !kSanitized && size <= kLargestKept; }
 
 // Four sizes per doubling, so that at most a fifth of a block is wasted, and one for chunks.
 class SizeClass {

@@ -20,6 +20,8 @@ class [[nodiscard]] Result {
   Result(T value) : value_(std::move(value)), ok_(true) {}       // NOLINT(google-explicit-constructor)
   Result(Error error) : error_(std::move(error)), ok_(false) {}  // NOLINT(google-explicit-constructor)
   Result(Code code) : error_(code), ok_(false) {}                // NOLINT(google-explicit-constructor)
+  // An empty value, to be filled where it is.
+  explicit Result(std::in_place_t) : value_(), ok_(true) {}
   template <class U>
   requires(std::is_constructible_v<T, U&&> && !std::is_same_v<std::remove_cvref_t<U>, Result> &&
            !std::is_same_v<std::remove_cvref_t<U>, Error> && !std::is_same_v<std::remove_cvref_t<U>, Code> &&

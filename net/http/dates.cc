@@ -20,6 +20,7 @@ std::string formatted(std::int64_t ns, const char* format) {
 }
 
 std::optional<std::int64_t> parsed(std::string_view text, const char* format) {
+  if (text.empty()) return std::nullopt;  // as most headers with dates are
   const std::string whole(text);
   std::tm parts{};
   const char* end = ::strptime(whole.c_str(), format, &parts);

@@ -17,6 +17,7 @@ constexpr std::string_view kScopeEnd = "/s3/aws4_request";
 constexpr std::int64_t kClockDifferenceMax = 15 * 60;
 constexpr std::uint64_t kValidMax = 7 * 24 * 3600;
 constexpr std::size_t kDateLength = 8;
+constexpr std::size_t kSignedTextBytes = 1024;  // enough for most requests
 constexpr std::array<std::string_view, 9> kSigningParameters = {
     "x-amz-algorithm", "x-amz-checksum-",     "x-amz-content-sha256", "x-amz-credential",   "x-amz-date",
     "x-amz-expires",   "x-amz-sdk-checksum-", "x-amz-signature",      "x-amz-signedheaders"};
@@ -31,34 +32,35 @@ std::vector<std::string> split(std::string_view text, char separator) {
 }
 
 // The value of "Name=value" in the Authorization header.
-std::string part_of(std::string_view header, std::string_view name) {
+std::string_view part_of(std::string_view header, std::string_view name) {
   header.remove_prefix(std::min(header.size(), kAlgorithm.size()));
-  for (std::string_view one : split_at(header, ',')) {
+  while (!header.empty()) {
+    std::string_view one = take_until(header, ',');
     one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
-    if (one.starts_with(name) && one.substr(name.size()).starts_with('='))
-      return std::string(one.substr(name.size() + 1));
+    if (one.starts_with(name) && one.substr(name.size()).starts_with('=')) return one.substr(name.size() + 1);
   }
-  return std::string();
+  return std::string_view();
 }
 
 // A header as it is signed: all values, without superfluous spaces.
-std::string canonical_value(const HttpRequest& request, const std::string& name) {
-  std::string out;
+void append_canonical_value(const HttpRequest& request, const std::string& name, std::string& out) {
   bool first = true;
   for (const HttpField& field : request.headers) {
     if (field.name != name) continue;
     if (!std::exchange(first, false)) out.push_back(',');
+    if (field.value.find(' ') == std::string::npos && field.value.find('\t') == std::string::npos) {
+      out.append(field.value);
+      continue;
+    }
     bool space = false;
-    std::string value;
+    const std::size_t begin = out.size();
     for (char c : field.value) {
       const bool blank = c == ' ' || c == '\t';
-      if (!blank && space && !value.empty()) value.push_back(' ');
-      if (!blank) value.push_back(c);
+      if (!blank && space && out.size() > begin) out.push_back(' ');
+      if (!blank) out.push_back(c);
       space = blank;
     }
-    out.append(value);
   }
-  return out;
 }
 
 // The values of a parameter that is repeated must be sorted, but minio-go signs them as it sends them.
@@ -77,21 +79,27 @@ std::string canonical_query(const HttpRequest& request, ValueOrder order) {
 }
 
 std::string canonical_request(const HttpRequest& request, const Signature& signature, ValueOrder order) {
-  std::string out =
-      request.method + "\n" + uri_encode(request.path, Slashes::keep) + "\n" + canonical_query(request, order);
-  std::string names;
-  out.append("\n");
+  std::string out;
+  out.reserve(kSignedTextBytes);
+  out.append(request.method).append(1, '\n').append(uri_encode(request.path, Slashes::keep)).append(1, '\n');
+  out.append(canonical_query(request, order)).push_back('\n');
   for (const std::string& name : signature.headers) {
-    out.append(name).append(":").append(canonical_value(request, name)).append("\n");
-    names.append(names.empty() ? "" : ";").append(name);
+    out.append(name).push_back(':');
+    append_canonical_value(request, name, out);
+    out.push_back('\n');
   }
-  return out.append("\n").append(names).append("\n").append(signature.payload);
+  out.push_back('\n');
+  const std::size_t names = out.size();
+  for (const std::string& name : signature.headers) out.append(out.size() == names ? "" : ";").append(name);
+  out.append(1, '\n').append(signature.payload);
+  return out;
 }
 
 std::string sign_in_order(const HttpRequest& request, const Signature& signature, const Id& key, ValueOrder order) {
-  const Id digest = sha256(as_bytes(canonical_request(request, signature, order)));
-  const std::string text =
-      std::string(kAlgorithm) + "\n" + signature.time + "\n" + signature.scope + "\n" + to_hex(digest.bytes);
+  std::string text = canonical_request(request, signature, order);
+  const Id digest = sha256(as_bytes(text));
+  text.assign(kAlgorithm).append(1, '\n').append(signature.time).append(1, '\n').append(signature.scope);
+  text.append(1, '\n').append(to_hex(digest.bytes));
   return to_hex(hmac_sha256(key.bytes, as_bytes(text)).bytes);
 }
 
@@ -155,7 +163,7 @@ Result<Signature> read_signature(const HttpRequest& request) {
     signature.value = part_of(header, "Signature");
     signature.payload = std::string(request.header("x-amz-content-sha256"));
     if (signature.payload.empty()) return bad_signature("the header x-amz-content-sha256 is missing");
-    RETURN_IF_ERROR(read_credential(part_of(header, "Credential"), signature));
+    RETURN_IF_ERROR(read_credential(std::string(part_of(header, "Credential")), signature));
   }
   return signature;
 }

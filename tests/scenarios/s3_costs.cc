@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/hash.h"
 #include "base/metrics.h"
 #include "tests/scenarios/s3_bucket.h"
 #include "tests/sim/drive.h"
@@ -16,11 +17,12 @@ namespace {
 
 constexpr Duration kCostsLatency = milliseconds(1);
 constexpr std::size_t kCostsRequests = 51, kCostsListed = 600;
+constexpr std::array<std::size_t, 2> kHashedSizes = {2 * kMiB, 9 * kMiB};  // one chunk, and several
 
 // Round trips include the client's. Calls are those that read or write a connection, and all calls of a disk.
 // Allocations include those of the simulator and the client. KiB are those that nodes and gateway send each other.
 // Limits that vary with the seed have a margin.
-constexpr std::array kCostNames = {"round trips", "frames", "commits", "calls", "allocations", "KiB"};
+constexpr std::array kCostNames = {"round trips", "frames", "commits", "syncs", "calls", "allocations", "KiB"};
 using Costs = std::array<std::uint64_t, kCostNames.size()>;
 
 struct CostedRequest {
@@ -32,35 +34,36 @@ struct CostedRequest {
 };
 
 const std::vector<CostedRequest> kCostedRequests = {
-    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900, 18}},
-    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 960, 19}},
-    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 24, 1150, 19}},
-    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2050, 26}},
-    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 68, 2550, 790}},
-    {"PUT 256 KiB, existing key", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 68, 2700, 790}},
-    {"PUT 256 KiB, new prefix", "PUT", "/own/large-#/data", 256 * kKiB, {5, 19, 1, 72, 2900, 790}},
-    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520, 6}},
-    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510, 1}},
-    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 4, 800, 1}, true},
-    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980, 5}},
-    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 1550, 7}},
-    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 5100, 16}},
+    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 710, 18}},
+    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 810, 19}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 3, 24, 970, 19}},
+    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 2020, 26}},
+    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1860, 790}},
+    {"PUT 256 KiB, existing key", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 2030, 790}},
+    {"PUT 256 KiB, new prefix", "PUT", "/own/large-#/data", 256 * kKiB, {5, 19, 1, 6, 72, 2220, 790}},
+    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 0, 4, 350, 6}},
+    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 330, 1}},
+    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 0, 4, 430, 1}, true},
+    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 20, 800, 5}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 3, 24, 1340, 7}},
+    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 3, 24, 4810, 16}},
 };
 
+// There are few of each, so their median may include the syncs of a checkpoint.
 const std::vector<CostedRequest> kCostedListings = {
-    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 24, 2300, 42}},
-    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 4800, 45}},
-    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 4800, 12}},
+    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 3, 24, 2150, 42}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 3, 24, 4530, 45}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 3, 24, 3680, 12}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
-    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 980, 18}},
-    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1400, 30}},
-    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1300, 29}},
-    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2100, 26}},
-    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 1320, 16}},
-    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 1000, 1}, true},
-    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 1700, 8}},
+    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 760, 18}},
+    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 1200, 30}},
+    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 1100, 29}},
+    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1970, 26}},
+    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 24, 1110, 16}},
+    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 540, 1}, true},
+    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 3, 24, 1480, 8}},
 };
 
 std::uint64_t allocations_so_far() {
@@ -80,10 +83,11 @@ Costs costs_so_far(World& world) {
     auto counted = [&machine](const char* name) { return machine.env().metrics().counter(name, "").value(); };
     costs[1] += counted("vortex_net_frames_received_total");
     costs[2] += counted("vortex_raft_proposals_total");
-    costs[3] += counted("vortex_net_reads_total") + counted("vortex_net_writes_total") + machine.drive().calls();
-    costs[5] += counted("vortex_net_sent_bytes_total");
+    costs[3] += machine.drive().syncs();
+    costs[4] += counted("vortex_net_reads_total") + counted("vortex_net_writes_total") + machine.drive().calls();
+    costs[6] += counted("vortex_net_sent_bytes_total");
   }
-  costs[4] = allocations_so_far();
+  costs[5] = allocations_so_far();
   return costs;
 }
 
@@ -103,7 +107,7 @@ Task<Result<Costs>> costs_of(Env& env, World& world, S3Client& s3, const CostedR
   Costs costs = costs_so_far(world);
   std::ranges::transform(costs, before, costs.begin(), std::minus());
   costs[0] = round_trips;
-  costs[5] = (costs[5] + kKiB - 1) / kKiB;
+  costs[6] = (costs[6] + kKiB - 1) / kKiB;
   co_return costs;
 }
 
@@ -124,6 +128,24 @@ Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& 
     if (median > kind.max[i])
       exceeded += name + ": " + std::to_string(median) + ", not " + std::to_string(kind.max[i]) + ". ";
   }
+  co_return Status();
+}
+
+// How often the bytes of an upload are hashed. The gateway takes one SHA-256, and it and each of the three holders one
+// XXH3.
+Task<Status> check_passes(Run& run, Env& env, S3Client& s3, std::size_t size, std::string& exceeded) {
+  constexpr std::uint64_t kSha256Max = 1, kXxh3Max = 4;
+  std::string body(size, 0);
+  env.random().fill(MutableBytes(reinterpret_cast<std::uint8_t*>(body.data()), body.size()));
+  const HashedBytes before = hashed_bytes();
+  CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/hashed-" + std::to_string(size), std::move(body)));
+  const HashedBytes after = hashed_bytes();
+  const std::uint64_t sha256s = (after.sha256 - before.sha256) / size, xxh3s = (after.xxh3 - before.xxh3) / size;
+  const std::string name = "PUT " + std::to_string(size / kMiB) + " MiB: passes of ";
+  run.measure(name + "SHA-256", sha256s);
+  run.measure(name + "XXH3", xxh3s);
+  if (sha256s > kSha256Max) exceeded += name + "SHA-256: " + std::to_string(sha256s) + ". ";
+  if (xxh3s > kXxh3Max) exceeded += name + "XXH3: " + std::to_string(xxh3s) + ". ";
   co_return Status();
 }
 
@@ -152,6 +174,9 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
   CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
   for (const CostedRequest& kind : kCostedWithVersions)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
+  // Tiny buffers make the nodes write tables meanwhile.
+  for (const std::size_t size : kHashedSizes)
+    if (run.world().buggified().empty()) CO_RETURN_IF_ERROR(co_await check_passes(run, env, s3, size, exceeded));
   co_return exceeded.empty() ? Status() : features::violation(exceeded);
 }
 

@@ -108,6 +108,7 @@ Duration Drive::delay_of(const DiskCall& call) {
 void Drive::begin(DiskCall& call) {
   ++calls_;
   if (call.op() != DiskOp::space) ++accesses_;
+  if (call.op() == DiskOp::sync || call.op() == DiskOp::sync_directory) ++syncs_;
   std::optional<DiskEffect> effect = effect_on(call);
   if (effect == DiskEffect::io_error) call.failure_ = Code::io_error;
   if (effect == DiskEffect::no_space) call.failure_ = Code::no_space;

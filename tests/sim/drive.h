@@ -100,6 +100,7 @@ class Drive {
   std::uint64_t calls() const { return calls_; }
   // Without questions for the free space, which the system answers from memory.
   std::uint64_t accesses() const { return accesses_; }
+  std::uint64_t syncs() const { return syncs_; }
   void fail(DiskFault fault) { faults_.push_back(std::move(fault)); }
   // Fails the call that follows after `n` others.
   void fail_call(std::uint64_t n, DiskEffect effect) { fail(DiskFault{effect, std::nullopt, std::string(), n, 1}); }
@@ -151,7 +152,7 @@ class Drive {
   std::vector<DiskCall*> under_way_;
   std::vector<DiskCall*> hanging_;
   std::vector<DiskFault> faults_;
-  std::uint64_t calls_ = 0, accesses_ = 0;
+  std::uint64_t calls_ = 0, accesses_ = 0, syncs_ = 0;
   std::uint64_t epoch_ = 0;
   Duration busy_until_{0};
   double slowness_ = 1;

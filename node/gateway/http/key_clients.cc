@@ -198,7 +198,10 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   const net::AccessRights* rights = known ? known->key.rights.get() : nullptr;
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.
-  if (!node::is_credential_id(node::GatewayCredential::key_of(id))) id = node::AccessKeyText::id_of(secret);
+  if (!node::is_credential_id(node::GatewayCredential::key_of(id))) {
+    const bool same = rights && equal_constant_time(known->key.secret.view(), secret.view());
+    id = same ? static_cast<const node::Rights*>(rights)->identity().key : node::AccessKeyText::id_of(secret);
+  }
   if (clients_.find(id) == clients_.end()) {
     if (clients_.size() >= kClientsKept) disconnect_oldest_unused();
     node::SessionOptions options = common_;

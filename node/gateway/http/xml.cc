@@ -231,11 +231,14 @@ std::string element_in(std::string_view text) {
 }
 
 void escape_xml(std::string_view text, std::string& out) {
-  constexpr std::string_view kNamed = "&<>\"";
+  static constexpr std::string_view kNamed = "&<>\"";
   constexpr std::array kEntities = {"&amp;", "&lt;", "&gt;", "&quot;"};
-  auto special = [](char c) {
-    return static_cast<unsigned char>(c) < ' ' || c == '&' || c == '<' || c == '>' || c == '"';
-  };
+  static constexpr auto kSpecial = [] {
+    std::array<bool, 256> special{};
+    for (std::size_t c = 0; c < special.size(); ++c) special[c] = c < ' ' || kNamed.find(char(c)) != kNamed.npos;
+    return special;
+  }();
+  auto special = [](char c) { return kSpecial[static_cast<unsigned char>(c)]; };
   while (true) {
     const auto plain = static_cast<std::size_t>(std::ranges::find_if(text, special) - text.begin());
     out.append(text.substr(0, plain));
@@ -287,9 +290,10 @@ XmlWriter& XmlWriter::close() {
 }
 
 XmlWriter& XmlWriter::add(std::string_view name, std::string_view text) {
-  text_.append("<").append(name).append(">");
+  text_.push_back('<');
+  text_.append(name).push_back('>');
   escape_xml(text, text_);
-  text_.append("</").append(name).append(">");
+  text_.append("</").append(name).push_back('>');
   return *this;
 }
 

@@ -18,8 +18,11 @@ constexpr std::size_t kBucketNameMin = 3, kBucketNameMax = 63;
 // The longest name of a version, with its slash.
 constexpr std::size_t kVersionNameReserve = 40;
 
-std::string path_in(const std::string& directory, std::string_view reserved, std::string_view rest) {
-  return directory + std::string(reserved) + "/" + node::escaped_path(rest);
+std::string path_in(std::string_view directory, std::string_view reserved, std::string_view escaped) {
+  std::string path;
+  path.reserve(directory.size() + reserved.size() + 1 + escaped.size());
+  path.append(directory).append(reserved).append(1, '/').append(escaped);
+  return path;
 }
 
 }  // namespace
@@ -79,8 +82,9 @@ Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
   const std::string rest = key.substr(above.size());
   if (is_natural(rest)) paths.natural = directory + rest;
   if (rest.empty()) paths.directory = directory.substr(0, directory.size() - 1);
-  paths.escaped = path_in(directory, kEscapedDirectory, rest);
-  paths.versions = path_in(directory, kVersionsDirectory, rest);
+  const std::string escaped = node::escaped_path(rest);
+  paths.escaped = path_in(directory, kEscapedDirectory, escaped);
+  paths.versions = path_in(directory, kVersionsDirectory, escaped);
   if (paths.versions.size() + kVersionNameReserve > kPathMax) return Error(Code::too_large, "the key is too long");
   return paths;
 }
@@ -91,7 +95,7 @@ std::string uploads_of(const std::string& bucket, std::string_view prefix) {
 
 std::string escaped_path_of(const std::string& natural) {
   const std::size_t name = natural.rfind('/') + 1;
-  return path_in(natural.substr(0, name), kEscapedDirectory, std::string_view(natural).substr(name));
+  return path_in(natural.substr(0, name), kEscapedDirectory, node::escaped_path(natural.substr(name)));
 }
 
 bool is_bucket_name(std::string_view name) {

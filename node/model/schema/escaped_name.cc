@@ -17,14 +17,20 @@ struct Escape {
   std::string_view sequence;
 };
 constexpr std::array<Escape, 4> kEscapes = {{{'\0', "\1\1"}, {'\1', "\1\2"}, {'.', ".."}, {'/', ".~"}}};
+static_assert(std::ranges::max(kEscapes, {}, &Escape::byte).byte == '/');
 
 }  // namespace
 
 std::string escape_key(std::string_view text) {
   std::string escaped;
+  escaped.reserve(text.size() + 4);
   for (char c : text) {
-    const auto escape = std::ranges::find(kEscapes, c, &Escape::byte);
-    escaped.append(escape == kEscapes.end() ? std::string_view(&c, 1) : escape->sequence);
+    const auto escape = c > '/' ? kEscapes.end() : std::ranges::find(kEscapes, c, &Escape::byte);
+    if (escape == kEscapes.end()) {
+      escaped.push_back(c);
+    } else {
+      escaped.append(escape->sequence);
+    }
   }
   return escaped;
 }

@@ -48,11 +48,13 @@ Inode to_inode(DirectoryHeader header) {
 }
 
 Result<Entry> decode_entry(ByteView bytes) {
-  ASSIGN_OR_RETURN(Entry entry, decode_record<Entry>(bytes));
-  bool whole = entry.inode.has_value() == (entry.kind == EntryKind::inode) &&
-               (entry.kind == EntryKind::directory) == (entry.type == FileType::directory) &&
-               (!entry.inode || (entry.inode->id == entry.id && entry.inode->type == entry.type));
-  if (!whole) return Error(Code::damaged, "a directory entry is inconsistent");
+  auto is_whole = [](const Entry& entry) {
+    return entry.inode.has_value() == (entry.kind == EntryKind::inode) &&
+           (entry.kind == EntryKind::directory) == (entry.type == FileType::directory) &&
+           (!entry.inode || (entry.inode->id == entry.id && entry.inode->type == entry.type));
+  };
+  Result<Entry> entry = decode_record<Entry>(bytes);
+  if (entry.ok() && !is_whole(*entry)) entry = Error(Code::damaged, "a directory entry is inconsistent");
   return entry;
 }
 

@@ -28,24 +28,36 @@ constexpr bool reads_format(std::uint8_t format) {
 
 // `damaged` when the bytes are not a valid T, `unsupported_version` when their format is unknown.
 template <class T>
-Result<T> decode_record(ByteView bytes) {
+Result<T> decode_record(ByteView bytes);
+
+// The same into an empty record.
+template <class T>
+Status decode_record_into(ByteView bytes, T& record) {
   if (bytes.empty() || bytes.front() == 0) return Error(Code::damaged, "a record without a format");
   if constexpr (requires { typename T::Previous; }) {
     static_assert(T::Previous::kFormat < T::kFormat);
     if (bytes.front() < T::kFormat) {
       ASSIGN_OR_RETURN(const auto previous, decode_record<typename T::Previous>(bytes));
-      return previous.upgraded();
+      ASSIGN_OR_RETURN(record, Result<T>(previous.upgraded()));
+      return Status();
     }
   }
   if (bytes.front() != T::kFormat)
     return Error(Code::unsupported_version, "this program cannot read record format " + std::to_string(bytes.front()));
-  T record{};
   Decoder decoder(bytes.subspan(1));
   decoder.get(record);
   if (const Status read = decoder.finish_extensible(); !read.ok())
     return Error(Code::damaged, std::string(read.error().message()));
   if constexpr (requires { record.consistent(); })
     if (!record.consistent()) return Error(Code::damaged, "the fields of a record contradict each other");
+  return Status();
+}
+
+// Moving a large record costs a third as much as decoding it.
+template <class T>
+Result<T> decode_record(ByteView bytes) {
+  Result<T> record(std::in_place);
+  if (Status decoded = decode_record_into(bytes, *record); !decoded.ok()) record = std::move(decoded).error();
   return record;
 }
 
