@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/hash.h"
 #include "net/http/dates.h"
 #include "net/http/uri.h"
 #include "net/s3/listing.h"
@@ -38,6 +39,17 @@ Error refusal_of(const Response& response) {
       .with_retry_after(static_cast<std::uint32_t>(1000 * std::min(wait_s, kRetryAfterSecondsMax)));
 }
 
+Id digest_of_body(const Request& request) {
+  Sha256 digest;
+  Buffer piece = Buffer::allocate(std::min<std::uint64_t>(request.length, 64 * kKiB));
+  for (std::uint64_t offset = 0; offset < request.length; offset += piece.size()) {
+    const MutableBytes next = piece.writable().first(std::min<std::uint64_t>(piece.size(), request.length - offset));
+    request.source(next, offset);
+    digest.update(next);
+  }
+  return digest.finish();
+}
+
 }  // namespace
 
 Result<http::Url> parse_endpoint(std::string_view url) {
@@ -50,6 +62,7 @@ Client::Client(Env& env, http::Url endpoint, Credentials credentials, ClientOpti
     : env_(env),
       credentials_(std::move(credentials)),
       retry_for_(options.retry_for),
+      signs_bodies_(options.signs_bodies),
       http_(env, std::move(endpoint), options),
       signature_{.payload = "UNSIGNED-PAYLOAD"} {}
 
@@ -68,6 +81,7 @@ http::Request Client::signed_request(const Request& request) {
   }
   http::HttpRequest parts{
       .method = request.method, .headers = std::move(sent.headers), .path = request.path, .query = request.query};
+  if (signs_bodies_) signature_.payload = to_hex(digest_of_body(request).bytes);
   parts.headers.push_back({"x-amz-content-sha256", signature_.payload});
   parts.headers.push_back({"x-amz-date", signature_.time});
   if (!credentials_.session_token.empty())

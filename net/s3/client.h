@@ -26,6 +26,8 @@ struct Request : http::Payload {
 struct ClientOptions : http::ClientOptions {
   // For so long, a request is repeated after a failure of the connection or the server.
   Duration retry_for = seconds(60);
+  // The signature covers the body, which is read once more for that.
+  bool signs_bodies = false;
 };
 
 // Calls may overlap. When the server asks one of them to wait, all do.
@@ -49,6 +51,7 @@ class Client {
   Env& env_;
   const Credentials credentials_;
   const Duration retry_for_;
+  const bool signs_bodies_;
   http::Client http_;
   http::Signature signature_;  // its time is `signed_s_`, and `key_` belongs to its scope
   std::int64_t signed_s_ = 0;

@@ -40,7 +40,8 @@ class Round:
     def __init__(self, options, name, turn):
         self.options, self.name, self.system = options, name, SYSTEMS[name]
         self.rows = [row for row in self.system.rows or ROWS if row in options.rows]
-        self.ports = S3_PORTS[turn % 3:] + S3_PORTS[:turn % 3]  # a single client uses another node in each round
+        ports, first = S3_PORTS[:self.system.nodes], turn % self.system.nodes
+        self.ports = ports[first:] + ports[:first]  # a single client uses another node in each round
         self.cluster = self.version = self.start_seconds = None
         self.runs = {}  # by the words and the delay of the row
         self.succeeded = True
@@ -77,7 +78,7 @@ class Round:
         try:
             began = time.monotonic()
             cluster.start(**self.system.settings)
-            for port in S3_PORTS:
+            for port in cluster.ports:
                 cluster.wait_for_port(port)
                 cluster.retry(lambda: self.bench("s3-put", "--prefix", f"first-{port}", "--count", 1, "--timeout", 5, ports=[port]))
                 if port == S3_PORTS[0]:

@@ -47,12 +47,24 @@ class Results:
         return "failed" if failures else "not supported" if lines else ""
 
     def ratio(self, system, row, label):
-        """Above 1, the system is better than the best peer."""
+        """Above 1, the system is better than the best peer with as many nodes."""
         ours = self.median(system, label)
-        peers = [value for name in self.systems if not SYSTEMS[name].is_ours and (value := self.median(name, label))]
+        peers = [value for name in self.peers_of(system) if (value := self.median(name, label))]
         if not ours or not peers:
             return None
         return min(peers) / ours if row.less_is_better else ours / max(peers)
+
+    def peers_of(self, system):
+        return [name for name in self.systems if not SYSTEMS[name].is_ours and SYSTEMS[name].nodes == SYSTEMS[system].nodes]
+
+    def leading_peers(self, label):
+        """Those that are faster than we are with their redundancy. Small objects have copies with any code."""
+        for peer in (name for name in self.systems if not SYSTEMS[name].is_ours):
+            ours = [name for name in self.systems if SYSTEMS[name].is_ours and not SYSTEMS[name].is_earlier
+                    and peer in self.peers_of(name) and self.median(name, label)]
+            equal = [name for name in ours if SYSTEMS[name].redundancy == SYSTEMS[peer].redundancy]
+            if ours and (self.median(peer, label) or 0) > self.median((equal or ours)[0], label):
+                yield SYSTEMS[peer].title
 
     def versions(self, system):
         return ", ".join(sorted({line["version"] for line in self.lines if line["system"] == system}))
@@ -68,7 +80,7 @@ def figure(value):
 
 def ratio_cell(results, system, row, label):
     ratio = results.ratio(system, row, label)
-    goal = row.coded_goal if system == "vortex-coded" else row.goal
+    goal = {"vortex-coded": row.coded_goal, "vortex-single": row.single_goal, "vortex-before": None}.get(system, row.goal)
     if ratio is None:
         return ""
     return f"**{figure(ratio)}**" if goal and ratio < goal else figure(ratio)
@@ -76,13 +88,13 @@ def ratio_cell(results, system, row, label):
 
 def conditions(results):
     tls = ' "With TLS" means between the nodes.' if "vortex-tls" in results.systems else ""
-    return f"Three nodes of each system on one machine; medians of {results.rounds()}. × 64 means 64 connections.{tls}"
+    return f"All nodes on one machine, three unless one is named; medians of {results.rounds()}. × 64 means 64 connections.{tls}"
 
 
 def table(results):
     systems = [SYSTEMS[name] for name in results.systems]
     ours = [name for name in results.systems if SYSTEMS[name].is_ours]
-    compared = ours if len(ours) < len(systems) else []
+    compared = [name for name in ours if results.peers_of(name)]
     empty = [""] * (len(compared) + 1) if compared else []
     ratios = ["ratio" if name == "vortex" else f"ratio {SYSTEMS[name].title}" for name in compared] + ["goal for the ratio"]
     lines = [["", *(system.title for system in systems), *ratios[:len(empty)]],
@@ -92,13 +104,17 @@ def table(results):
              ["synced before the answer", *("yes" if system.syncs else "no" for system in systems), *empty]]
     for name, label in results.rows:
         row = ROWS[name]
-        goal = f"{row.goal or ''}" + (f"; with 2+1 {row.coded_goal}" if row.coded_goal and "vortex-coded" in ours else "")
+        goals = (("vortex", "", row.goal), ("vortex-coded", "with 2+1 ", row.coded_goal), ("vortex-single", "one node ", row.single_goal))
+        goal = "; ".join(f"{words}{value}" for system, words, value in goals if value and system in compared)
         lines.append([f"{label}, {row.unit}", *(results.text(system, label) for system in results.systems),
                       *(ratio_cell(results, system, row, label) for system in compared), *([goal] if compared else [])])
     others = statistics.median([line["run"]["other_cores"] for line in results.lines if "run" in line] or [0])
     notes = [conditions(results), f"Other processes and the kernel used {max(others, 0):.0%} of a core."]
     if compared:
         notes.append("A ratio above 1 is better than the best peer of the row, and a bold one misses its goal.")
+        behind = [f"{label} ({', '.join(peers)})" for name, label in results.rows
+                  if not ROWS[name].less_is_better and (peers := list(results.leading_peers(label)))]
+        notes.append(f"Rows in which a peer is faster with equal redundancy: {'; '.join(behind) or 'none'}.")
     return "".join(f"| {' | '.join(line)} |\n" for line in lines) + "".join(f"\n{note}" for note in notes) + "\n"
 
 
@@ -119,8 +135,8 @@ def panel(results, systems, row, label, x, y):
 
 
 def chart(results):
-    """A panel for each row, with a bar for each system that runs all rows."""
-    systems = [name for name in results.systems if not SYSTEMS[name].rows]
+    """A panel for each row, with a bar for each system of three nodes that runs all rows."""
+    systems = [name for name in results.systems if not SYSTEMS[name].rows and SYSTEMS[name].nodes == 3]
     rows = results.rows if systems else []
     notes = [conditions(results)]
     for syncs, words in ((True, "Synced before the answer"), (False, "Not synced")):

@@ -1,4 +1,4 @@
-"""Starts three nodes of each system. All ports and secrets are fixed, since the network namespace is private."""
+"""Starts the nodes of each system. All ports and secrets are fixed, since the network namespace is private."""
 
 import contextlib
 import http.client
@@ -13,6 +13,8 @@ import subprocess
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
+
+from rows import BUCKETS
 
 NODES = (1, 2, 3)
 S3_PORTS = (8400, 8401, 8402)
@@ -48,6 +50,7 @@ class Cluster:
     def __init__(self, system, options, directory):
         self.system, self.directory = system, directory
         self.program, self.vortex = system.find_program(options), options.programs / "vortex"
+        self.nodes, self.ports = NODES[:system.nodes], S3_PORTS[:system.nodes]
         self.pids = []
         self.environment = {name: value for name, value in os.environ.items()
                             if not name.startswith(("AWS_", "VORTEX_", "MINIO_", "GARAGE_", "WEED_"))}
@@ -124,18 +127,26 @@ class Cluster:
 
 class Vortex(Cluster):
     def command(self, *words):
-        return self.run(self.vortex, "--config", self.directory / "client.json", *words)
+        return self.run(Path(self.program).with_name("vortex"), "--config", self.directory / "client.json", *words)
 
     def start(self, transport="plain", code=None):
         if self.is_new:
-            self.run(self.vortex, "dev", "up", "--data", self.directory, "--nodes", 3, "--base-port", S3_PORTS[0] - 1000, "--transport", transport)
+            self.run(Path(self.program).with_name("vortex"), "dev", "up", "--data", self.directory, "--nodes", len(self.nodes),
+                     "--base-port", S3_PORTS[0] - 1000, "--transport", transport)
         else:
-            for node in NODES:
+            for node in self.nodes:
                 self.command("dev", "start", node)
         self.pids = [node["pid"] for node in json.loads(self.command("--json", "dev", "status"))["nodes"]]
-        self.environment |= dict(re.findall(r"(\w+)=(\S+)", (self.directory / "s3.env").read_text()))
+        if self.is_new:
+            self.create_limited_key()
         if code:
             self.retry(self.command, "policy", "set", "/", f"code={code}")
+
+    def create_limited_key(self):
+        """As an application has it: for its own buckets only."""
+        (secret := self.directory / "secret").write_text(SECRET)
+        buckets = ["vortex-bench", "vortex-bench-versioned", *(f"vortex-bench-{number}" for number in range(BUCKETS))]
+        self.retry(self.command, "key", "create", "--s3-id", KEY, "--s3-secret-file", secret, *(f"rwm:/{bucket}" for bucket in buckets))
 
     def wait_until_complete(self):
         self.command("--timeout", START_SECONDS, "wait", "healthy")
@@ -147,7 +158,9 @@ class Minio(Cluster):
         self.environment |= {"MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_CI_CD": "1", "MINIO_BROWSER": "off",
                              "MINIO_UPDATE": "off"}
         drives = [f"http://{MINIO_HOST}:{port}{self.directory}/node-{node}" for node, port in zip(NODES, S3_PORTS)]
-        for node, port in zip(NODES, S3_PORTS):
+        if len(self.nodes) == 1:
+            drives = [f"{self.directory}/node-1"]
+        for node, port in zip(self.nodes, self.ports):
             self.spawn(node, "server", "--certs-dir", "certs", "--address", f":{port}", *drives)
 
     def wait_until_complete(self):
@@ -156,7 +169,7 @@ class Minio(Cluster):
                 connection.request("GET", "/minio/health/cluster?maintenance=true")  # whether the others suffice
                 if connection.getresponse().status != 200:
                     raise Failure("a drive is offline")
-        for port in S3_PORTS:
+        for port in self.ports if len(self.nodes) > 1 else ():
             self.retry(check, port)
 
 
@@ -203,7 +216,7 @@ class Seaweed(Cluster):
             settings = {"ip": "127.0.0.1", "dir": self.directory / f"node-{node}",
                         "master.port": port + 100, "master.peers": ",".join(f"127.0.0.1:{each + 100}" for each in S3_PORTS),
                         "master.defaultReplication": "002", "master.volumeSizeLimitMB": 4096,
-                        "volume.port": port + 200, "volume.max": 50, "volume.preStopSeconds": 0,
+                        "volume.port": port + 200, "volume.max": 500, "volume.preStopSeconds": 0,
                         "filer": "true", "filer.port": port + 300, "filer.localSocket": f"filer-{node}.sock",
                         "s3": "true", "s3.port": port, "s3.port.iceberg": 0, "s3.config": "s3.json", "s3.localSocket": f"s3-{node}.sock"}
             self.spawn(node, "-logtostderr", "server", *(f"-{name}={value}" for name, value in settings.items()))
@@ -218,13 +231,17 @@ class System:
     syncs: bool  # before it answers
     settings: dict = field(default_factory=dict)  # for Cluster.start()
     rows: tuple = None  # if it is measured only in some
+    nodes: int = 3
+    is_earlier: bool = False  # another build of ours
+    by_default: bool = True
 
     @property
     def is_ours(self):
         return self.cluster is Vortex
 
     def find_program(self, options):
-        found = shutil.which(options.programs / self.program if self.is_ours else self.program)
+        folder = options.before if self.is_earlier else options.programs
+        found = folder and shutil.which(folder / self.program if self.is_ours else self.program)
         return found and os.path.abspath(found)
 
 
@@ -232,9 +249,12 @@ SYSTEMS = {
     "vortex": System("VortexNetFS", Vortex, "vortex-node", "3 copies", True),
     "vortex-tls": System("with TLS", Vortex, "vortex-node", "3 copies", True, {"transport": "tls"}),
     "vortex-coded": System("with 2+1", Vortex, "vortex-node", "code 2+1", True, {"code": "2+1"},
-                           ("put-1m", "get-1m", "put-large", "get-large", "multipart")),
+                           ("put-1m", "get-1m", "put-8m-signed", "put-large", "get-large", "multipart")),
+    "vortex-before": System("earlier build", Vortex, "vortex-node", "3 copies", True, is_earlier=True, by_default=False),
     "minio": System("MinIO", Minio, "minio", "code 2+1", True),
     "garage": System("Garage", Garage, "garage", "3 copies", False),
-    "garage-sync": System("Garage, fsync", Garage, "garage", "3 copies", True, {"sync": True}),
+    "garage-sync": System("Garage, fsync", Garage, "garage", "3 copies", True, {"sync": True}, by_default=False),
     "seaweedfs": System("SeaweedFS", Seaweed, "weed", "3 copies", False),
+    "vortex-single": System("one node", Vortex, "vortex-node", "1 copy", True, nodes=1),
+    "minio-single": System("one MinIO", Minio, "minio", "1 copy", True, nodes=1),
 }

@@ -13,7 +13,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 COMPARE = Path(__file__).resolve().parents[2] / "scripts/compare"
-ROWS = ["start", "idle", "put", "get", "memory", "get-20ms", "delete", "list-cold"]
+ROWS = ["start", "idle", "put", "get", "put-buckets", "get-buckets", "put-256k-signed", "memory", "get-20ms", "delete", "list-cold"]
 ROUND_TRIP_MS, SKIPPED = 20, 77
 
 

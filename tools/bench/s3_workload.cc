@@ -59,7 +59,7 @@ class S3Run {
         objects_(options_.filled) {
     for (std::size_t i = 0; i < std::max(load_.clients(), kPreparingClients); ++i)
       clients_.emplace_back(env, options_.endpoints[i % options_.endpoints.size()], options_.credentials,
-                            ClientOptions{{options_.timeout}, Duration(0)});
+                            ClientOptions{{options_.timeout}, Duration(0), options_.signs_bodies});
   }
 
   Task<Result<WorkloadRun>> run();
@@ -68,11 +68,15 @@ class S3Run {
   Load::Operation bound(Operation what) {
     return [this, what](std::uint64_t index, std::size_t client) { return (this->*what)(clients_[client], index); };
   }
-  Request for_bucket(std::string method, http::HttpFields query) const {
-    return {{}, std::move(method), "/" + options_.bucket, std::move(query)};
+  // The buckets get the objects in turn.
+  std::string bucket_of(std::uint64_t object) const {
+    return options_.buckets == 1 ? options_.bucket : options_.bucket + "-" + std::to_string(object % options_.buckets);
+  }
+  Request for_bucket(std::string method, std::uint64_t object, http::HttpFields query) const {
+    return {{}, std::move(method), "/" + bucket_of(object), std::move(query)};
   }
   Request for_object(std::string method, std::uint64_t object) const {
-    return {{}, std::move(method), "/" + options_.bucket + "/" + prefix_ + key_of(options_.shape, object)};
+    return {{}, std::move(method), "/" + bucket_of(object) + "/" + prefix_ + key_of(options_.shape, object)};
   }
   Request put_request(std::uint64_t object, std::uint64_t start, std::uint64_t length);
   std::uint64_t size_of(std::uint64_t object) const;
@@ -93,7 +97,7 @@ class S3Run {
   Task<Status> mixed(Client& client, std::uint64_t index);
 
   Task<Status> upload_parts(Client& client, std::uint64_t object, std::string upload);
-  Task<Status> open_bucket();
+  Task<Status> open_bucket(std::uint64_t number);
   Task<Result<WorkloadRun>> measure();
   Task<Status> check_last_change();
   Task<Status> clean_up();
@@ -108,7 +112,8 @@ class S3Run {
   const Pattern pattern_;
   std::deque<Client> clients_;
   std::uint64_t objects_;  // all objects that may exist have lower numbers
-  bool created_bucket_ = false, versioned_ = options_.versioned;
+  std::vector<std::uint64_t> created_buckets_;
+  bool versioned_ = false;                           // some bucket is
   std::vector<std::string> entries_;                 // what a listing must return
   std::pair<Client*, std::uint64_t> last_change_{};  // with the number of the object
 };
@@ -172,7 +177,8 @@ Task<Status> S3Run::remove(Client& client, std::uint64_t object) {
 }
 
 Task<Status> S3Run::remove_versions(Client& client, std::uint64_t object) {
-  const Request listing = for_bucket("GET", {{"versions", ""}, {"prefix", prefix_ + key_of(options_.shape, object)}});
+  const Request listing =
+      for_bucket("GET", object, {{"versions", ""}, {"prefix", prefix_ + key_of(options_.shape, object)}});
   Request request = for_object("DELETE", object);
   for (bool more = true; more;) {
     CO_ASSIGN_OR_RETURN(const Response page, co_await client.send(listing));
@@ -207,7 +213,7 @@ std::vector<std::string> S3Run::sorted_entries() const {
 // Lists all objects. No shape has keys and prefixes on the same level, so a page need not be merged.
 Task<Status> S3Run::list(Client& client, std::uint64_t) {
   std::size_t seen = 0;
-  Request request = for_bucket("GET", {{"list-type", "2"}, {"prefix", prefix_}});
+  Request request = for_bucket("GET", 0, {{"list-type", "2"}, {"prefix", prefix_}});
   if (delimits_) request.query.push_back({"delimiter", "/"});
   const http::HttpFields first_query = request.query;
   for (bool more = true; more;) {
@@ -276,18 +282,19 @@ Task<Status> S3Run::mixed(Client& client, std::uint64_t index) {
 }
 
 // Versioning cannot be switched off again, so it is enabled only for a new bucket.
-Task<Status> S3Run::open_bucket() {
+Task<Status> S3Run::open_bucket(std::uint64_t number) {
   Client& client = clients_.front();
-  Request versioning = for_bucket("GET", {{"versioning", ""}});
+  Request versioning = for_bucket("GET", number, {{"versioning", ""}});
   const Result<Response> found = co_await client.send(versioning);
-  if (found.ok()) versioned_ = xml_text(found->text, "Status") == "Enabled";
-  if (options_.versioned && !versioned_)
-    co_return Error(Code::invalid_argument, "the bucket " + options_.bucket + " has no versioning (use a new one)");
+  const bool versioned = found.ok() ? xml_text(found->text, "Status") == "Enabled" : options_.versioned;
+  versioned_ = versioned_ || versioned;
+  if (options_.versioned && !versioned)
+    co_return Error(Code::invalid_argument, "the bucket " + bucket_of(number) + " has no versioning (use a new one)");
   if (found.ok()) co_return Status();
   if (!found.is(Code::bad_config) && !found.is(Code::not_found)) co_return found.error();
-  const Request create = for_bucket("PUT", {});
+  const Request create = for_bucket("PUT", number, {});
   CO_RETURN_IF_ERROR(co_await client.send(create));
-  created_bucket_ = true;
+  created_buckets_.push_back(number);
   versioning.method = "PUT";
   versioning.set_body("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
   if (options_.versioned) CO_RETURN_IF_ERROR(co_await client.send(versioning));
@@ -304,7 +311,9 @@ Task<Status> S3Run::check_last_change() {
 }
 
 Task<Result<WorkloadRun>> S3Run::measure() {
-  CO_RETURN_IF_ERROR(co_await open_bucket());
+  if (kind_.operation == &S3Run::list && options_.buckets > 1)
+    co_return Error(Code::invalid_argument, "a listing uses a single bucket");
+  for (std::uint64_t number = 0; number < options_.buckets; ++number) CO_RETURN_IF_ERROR(co_await open_bucket(number));
   CO_RETURN_IF_ERROR(co_await load_.run(bound(&S3Run::put), prepared_ - objects_, kPreparingClients));
   last_change_ = {};
   std::uint64_t count = options_.count.value_or(options_.seconds ? Load::kEndless : kind_.count);
@@ -325,8 +334,10 @@ Task<Status> S3Run::clean_up() {
     return versioned_ ? remove_versions(clients_[client], object) : remove(clients_[client], object);
   };
   CO_RETURN_IF_ERROR(co_await load_.run(remove_own, objects_ - options_.filled, kPreparingClients));
-  const Request request = for_bucket("DELETE", {});
-  if (created_bucket_) CO_RETURN_IF_ERROR(co_await clients_.front().send(request));
+  for (const std::uint64_t number : created_buckets_) {
+    const Request request = for_bucket("DELETE", number, {});
+    CO_RETURN_IF_ERROR(co_await clients_.front().send(request));
+  }
   co_return Status();
 }
 

@@ -19,9 +19,11 @@ struct WorkloadOptions : remote::LoadOptions {
   Credentials credentials;
   Duration timeout{};
   std::string bucket;
-  std::string prefix;  // of all keys, without the slash; empty: a random one
+  std::uint64_t buckets = 1;  // if there are several, their names are `bucket` with "-0", "-1" and so on
+  std::string prefix;         // of all keys, without the slash; empty: a random one
   KeyShape shape = KeyShape::flat;
   bool versioned = false;
+  bool signs_bodies = false;
   bool keep = false;  // the objects and the bucket are not removed
 };
 

@@ -92,6 +92,9 @@ Result<s3_client::WorkloadOptions> s3_workload_options(const cli::Invocation& in
   ASSIGN_OR_RETURN(options.shape, s3_client::parse_key_shape(invocation.text("--keys").value_or("flat")));
   options.versioned = invocation.has("--versioned");
   options.bucket = invocation.text("--bucket").value_or(options.versioned ? "vortex-bench-versioned" : "vortex-bench");
+  ASSIGN_OR_RETURN(const std::optional<std::uint64_t> buckets, count_of(invocation, "--buckets"));
+  options.buckets = buckets.value_or(1);
+  options.signs_bodies = invocation.has("--signed");
   options.prefix = invocation.text("--prefix").value_or("");
   options.keep = invocation.has("--keep");
   if (options.prefix.empty() && (options.keep || options.filled > 0))
@@ -216,6 +219,8 @@ cli::Command bench_command() {
        {"--filled", "N", "number of files that fill has created so far, or of S3 objects that were kept"},
        {"--endpoint", "URL", "send S3 requests to this server; can be repeated (default: AWS_ENDPOINT_URL)"},
        {"--bucket", "NAME", "use this bucket, and create it if necessary (default: vortex-bench)"},
+       {"--buckets", "N", "spread the S3 objects over N buckets, whose names end with -0, -1 and so on"},
+       {"--signed", "", "sign the bodies of S3 requests, as many clients do without TLS"},
        {"--versioned", "", "use a bucket with versions (default: vortex-bench-versioned)"},
        {"--keys", "flat|tens|own|deep", "choose the shape of S3 keys (default: flat)"},
        {"--prefix", "NAME", "begin S3 keys with NAME/ (default: a random name)"},
