@@ -25,7 +25,7 @@ WAITING = {"epoll_wait", "epoll_ctl", "futex", "timerfd_settime"}
 KINDS = (("PUT", "PUT", "flat/{}", 4096, 40),
          ("PUT, existing key", "PUT", "flat/{}", 4096, 40),
          ("PUT, new prefix", "PUT", "own/{}/data", 4096, 90),
-         ("PUT 256 KiB", "PUT", "flat/large-{}", 256 << 10, 330),
+         ("PUT 256 KiB", "PUT", "flat/large-{}", 256 << 10, 110),
          ("GET", "GET", "flat/{}", 0, 15),
          ("HEAD", "HEAD", "flat/{}", 0, 15),
          ("GET 256 KiB", "GET", "flat/large-{}", 0, 22),
