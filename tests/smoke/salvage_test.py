@@ -241,12 +241,16 @@ def mistakes(cluster, programs, disk):
     expect(os.listdir(empty + "/files") == ["file"] and os.stat(empty).st_mode & 0o777 == 0o700, "an empty directory becomes private")
 
 
+def without_salt(chunk):
+    return chunk[:40] + chunk[56:]
+
+
 def without_metadata(cluster, disks, large):
     chunks = cluster.json("chunks", "inspect", disks[0] + "/chunks")
     with without([disk + "/meta" for disk in disks]):
         report, out = salvage(cluster, 7, disks)
     saved = describe(out + "/lost+found/chunks")
-    expect(all(path == "/" + facts[-1] for path, facts in saved.items() if path), "chunks are named by their content")
+    expect(all(without_salt(path[1:]) == without_salt(facts[-1]) for path, facts in saved.items() if path), "chunks are named by their content")
     expect(len(saved) - 1 == report["unnamed"]["whole"] == report["chunks"] == chunks["chunks_total"], f"all chunks: {report}")
     expect("/" + hashlib.sha256(large[4 * MIB:8 * MIB]).hexdigest() in saved, "a part of the large file")
 

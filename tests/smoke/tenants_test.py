@@ -83,11 +83,6 @@ def private_chunks(cluster, boss):
     boss.run("store", "-", ACME + "/a/b/guess", stdin=SECRET)
     cluster.run("store", "-", ACME + "/a/again", stdin=SECRET)
     expect(chunk(ACME + "/a/b/guess") == chunk(ACME + "/a/again") != chunk(RIVAL + "/plan"), "chunks are shared within a tenant only")
-    # Their ids do not depend on the partition, unlike those of direct uploads.
-    for top in ACME, RIVAL:
-        cluster.run("store", "--replicas", "3", "-", top + "/recorded", stdin=SECRET)
-    expect(chunk(ACME + "/recorded") != chunk(RIVAL + "/recorded"), "each tenant has a salt of its own")
-    cluster.run("rm", RIVAL + "/recorded")
     if can_mount():
         with boss.mount(ACME) as top:
             write(top + "/a/mounted", SECRET)
@@ -97,7 +92,9 @@ def private_chunks(cluster, boss):
     cluster.run("backup", "verify", cluster.file("backup"))
     cluster.run("restore", cluster.file("backup"), ACME + "/restored")
     expect(boss.run("cat", ACME + "/restored/plan") == SECRET, "salted chunks are backed up")
-    expect(chunk(ACME + "/restored/plan") == chunk(ACME + "/recorded"), "a restored file has the salt of its new place")
+    # A direct upload also changes the first digits of the salt, to choose the partition.
+    restored, again = chunk(ACME + "/restored/plan"), chunk(ACME + "/a/again")
+    expect(restored[:40] + restored[46:] == again[:40] + again[46:], "a restored file has the salt of its new place")
 
 
 def ransomware(cluster, boss):
