@@ -18,4 +18,14 @@ Task<Status> require_health(node::ClientParts& client);
 Task<Status> recover_all(node::ClientParts& client, Run& run, std::set<std::string>& named);
 Task<Status> accept_lost_data(node::ClientParts& client, std::set<std::string>& named);
 
+// Removes the tree, and fails as long as a node has a chunk.
+inline Task<Status> remove_all_chunks(node::ClientParts& client, std::string tree, Duration timeout) {
+  const auto removed = co_await client.names.remove_tree(std::move(tree), timeout);
+  if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
+  CO_ASSIGN_OR_RETURN(const auto summary, co_await node::read_cluster_summary(client.session, timeout));
+  for (const auto& each : summary.nodes)
+    if (each.chunks > 0) co_return Error(Code::failed, "a node has " + std::to_string(each.chunks) + " chunks");
+  co_return Status();
+}
+
 }  // namespace vnetfs::sim

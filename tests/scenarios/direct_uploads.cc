@@ -31,7 +31,7 @@ class DirectUploads {
   Task<Status> store_with_two_policies(node::ClientParts& client);
   Task<Status> check_file(node::ClientParts& client);
   Task<Status> evict_holder(node::ClientParts& client);
-  Task<Status> remove_all(node::ClientParts& client);
+  Task<Status> remove_all(node::ClientParts& client) { return remove_all_chunks(client, "/files", kTimeout); }
   // A client that waits for long, and passes the kill points of `point`.
   Task<void> store_patiently(Env& env, std::shared_ptr<ArmedPoint> point);
   Machine& start_patient_client(std::shared_ptr<ArmedPoint> point);
@@ -125,15 +125,6 @@ Task<Status> DirectUploads::evict_holder(node::ClientParts& client) {
   (void)(co_await client.session.ask<net::SetMembershipState>(request, kTimeout)).ok();
   request.state = net::MembershipState::evicted;
   co_return co_await node::without_response(client.session.ask<net::SetMembershipState>(request, kTimeout));
-}
-
-Task<Status> DirectUploads::remove_all(node::ClientParts& client) {
-  const auto removed = co_await client.names.remove_tree("/files", kTimeout);
-  if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
-  CO_ASSIGN_OR_RETURN(const auto summary, co_await node::read_cluster_summary(client.session, kTimeout));
-  for (const auto& each : summary.nodes)
-    if (each.chunks > 0) co_return Error(Code::failed, "a node has " + std::to_string(each.chunks) + " chunks");
-  co_return Status();
 }
 
 Task<void> DirectUploads::store_patiently(Env& env, std::shared_ptr<ArmedPoint> point) {

@@ -4,7 +4,6 @@
 // last copy must cost only its file, and the space of everything must return when the files are removed.
 #include "base/endian.h"
 #include "net/messages/repair.h"
-#include "node/client/health/cluster_summary.h"
 #include "tests/scenarios/damage_steps.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"
@@ -39,7 +38,7 @@ class LastCopy {
   Task<Status> read_all(node::ClientParts& client);
   Task<Status> scrub(node::ClientParts& client);
   Task<Status> check_healthy(node::ClientParts& client) { return require_health(client); }
-  Task<Status> remove_all(node::ClientParts& client);
+  Task<Status> remove_all(node::ClientParts& client) { return remove_all_chunks(client, "/files", kTimeout); }
 
   // Those of the chunk store whose names begin like this, and that are not empty. The names are paths.
   std::vector<DirectoryEntry> files_of(std::size_t machine, std::string_view prefix);
@@ -138,15 +137,6 @@ Task<Status> LastCopy::scrub(node::ClientParts& client) {
   request.what = net::ManagerCommand::start_scrub;
   request.everywhere = true;
   co_return co_await node::without_response(client.session.ask<net::ControlManagers>(request, kTimeout));
-}
-
-Task<Status> LastCopy::remove_all(node::ClientParts& client) {
-  const auto removed = co_await client.names.remove_tree("/files", kTimeout);
-  if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
-  CO_ASSIGN_OR_RETURN(const auto summary, co_await node::read_cluster_summary(client.session, kTimeout));
-  for (const auto& each : summary.nodes)
-    if (each.chunks > 0) co_return Error(Code::failed, "a node has " + std::to_string(each.chunks) + " chunks");
-  co_return Status();
 }
 
 std::vector<DirectoryEntry> LastCopy::files_of(std::size_t machine, std::string_view prefix) {
