@@ -15,9 +15,11 @@ class S3Client final : public features::S3Actor {
   Task<Result<std::string>> ask(std::string method, std::string target, std::string body) {
     http::HttpRequest request = request_for(std::move(method), "/bucket" + target);
     CO_ASSIGN_OR_RETURN(Response response, co_await send(std::move(request), std::move(body)));
+    last_etag = response.headers["etag"];
     co_return std::move(response.body);
   }
 
+  std::string last_etag;
   gateway::SharedLimit* gateway_memory = nullptr;
 };
 

@@ -149,6 +149,37 @@ Task<Status> check_passes(Run& run, Env& env, S3Client& s3, std::size_t size, st
   co_return Status();
 }
 
+// From its beginning until the response has come, and the references are confirmed.
+Task<Result<std::uint64_t>> commits_of_multipart(Run& run, Env& env, S3Client& s3, std::string object) {
+  constexpr std::size_t kParts = 8, kPartSize = 5 * kMiB;  // of two chunks
+  const std::uint64_t before = costs_so_far(run.world())[2];
+  CO_ASSIGN_OR_RETURN(const std::string begun, co_await s3.ask("POST", object + "?uploads", ""));
+  const std::size_t id = begun.find('>', begun.find("<UploadId")) + 1;
+  const std::string upload = object + "?uploadId=" + begun.substr(id, begun.find('<', id) - id);
+  std::string list = "<CompleteMultipartUpload>", body(kPartSize, 0);
+  for (std::size_t part = 1; part <= kParts; ++part) {
+    env.random().fill(MutableBytes(reinterpret_cast<std::uint8_t*>(body.data()), body.size()));
+    const std::string number = std::to_string(part);
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", upload + "&partNumber=" + number, body));
+    list += "<Part><PartNumber>" + number + "</PartNumber><ETag>" + s3.last_etag + "</ETag></Part>";
+  }
+  CO_RETURN_IF_ERROR(co_await s3.ask("POST", upload, list + "</CompleteMultipartUpload>"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 100 * kCostsLatency));
+  co_return costs_so_far(run.world())[2] - before;
+}
+
+// The first uploads also open the sessions of the nodes with all partitions.
+Task<Status> check_multipart(Run& run, Env& env, S3Client& s3, std::string& exceeded) {
+  constexpr std::uint64_t kCommitsMax = 55, kUploadsMax = 8;
+  std::uint64_t commits = UINT64_MAX;
+  for (std::uint64_t number = 0; number < kUploadsMax && commits > kCommitsMax; ++number) {
+    CO_ASSIGN_OR_RETURN(commits, co_await commits_of_multipart(run, env, s3, "/joined-" + std::to_string(number)));
+  }
+  run.measure("multipart upload: commits", commits);
+  if (commits > kCommitsMax) exceeded += "multipart upload: commits: " + std::to_string(commits) + ". ";
+  co_return Status();
+}
+
 // The limits hold for a bucket with a large document, too.
 std::string large_cors_document() {
   std::string rules;
@@ -171,6 +202,7 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
     CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/plain/" + std::to_string(number), ""));
   for (const CostedRequest& kind : kCostedListings)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
+  CO_RETURN_IF_ERROR(co_await check_multipart(run, env, s3, exceeded));
   CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
   for (const CostedRequest& kind : kCostedWithVersions)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));

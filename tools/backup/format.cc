@@ -185,7 +185,7 @@ node::Inode portable(node::Inode inode) {
   inode.attributes.changed = inode.attributes.born = 0;
   inode.manifest.reset();
   inode.uploads.clear();
-  inode.patched = inode.stored_whole = false;
+  inode.patched = inode.stored_whole = inode.borrowed = false;
   if (inode.lock) inode.lock = node::ObjectLock{inode.lock->retention, inode.lock->legal_hold};
   return inode;
 }

@@ -175,7 +175,14 @@ Task<Result<net::LocateFileResponse>> RemoteMetadataClient::locate(std::string p
 
 Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, std::uint8_t replicas,
                                                              Duration timeout) {
-  net::OpenUploadRequest request{.path = std::move(path), .replicas = replicas};
+  return open_recorded({.path = std::move(path), .replicas = replicas}, timeout);
+}
+
+Task<Result<OpenedUpload>> RemoteMetadataClient::open_shared(std::string path, std::string parts_in, Duration timeout) {
+  return open_recorded({.path = std::move(path), .parts_in = std::move(parts_in)}, timeout);
+}
+
+Task<Result<OpenedUpload>> RemoteMetadataClient::open_recorded(net::OpenUploadRequest request, Duration timeout) {
   // If the request is executed twice, the garbage collector aborts the unused upload.
   CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await call<net::OpenUpload>(std::move(request), true, timeout));
   CO_RETURN_IF_ERROR(validate(opened.policy));

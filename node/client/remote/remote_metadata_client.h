@@ -100,6 +100,9 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
                                                                     Duration timeout) override;
 
+  // Like open_upload(), for a part in this directory or the object that they become. The upload may be a shared one.
+  Task<Result<OpenedUpload>> open_shared(std::string path, std::string parts_in, Duration timeout);
+
   // `member`: as for call().
   Task<Result<ChangeResult>> apply(FileChange change, std::optional<net::Target>* member = nullptr);
   // These two call apply() and return only the inode, or only the status.
@@ -126,6 +129,7 @@ class RemoteMetadataClient final : public MetadataClient {
                     Duration timeout, std::optional<net::Target>* member);
   // One for each chunk, or none: an administrator needs none.
   std::vector<net::ChunkToken> tokens_for(const std::vector<ChunkId>& chunks);
+  Task<Result<OpenedUpload>> open_recorded(net::OpenUploadRequest request, Duration timeout);
   Task<Result<OpenedFile>> open_at(std::string path, std::optional<net::Target> first, Duration timeout);
 
   Env& env_;

@@ -148,7 +148,9 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_direct(std::string path, nod
 Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std::uint8_t replicas, Duration timeout) {
   while (true) {
     if (target_) path = target_->path();
-    auto opened = co_await files_.open_upload(path, replicas, timeout);
+    auto opening = parts_in_.empty() ? files_.open_upload(path, replicas, timeout)
+                                     : client_.files.open_shared(path, parts_in_, timeout);
+    auto opened = co_await std::move(opening);
     if (opened.ok()) adapt_to_crowd(opened->policy);
     if (opened.ok() || !target_) co_return opened;
     CO_RETURN_IF_ERROR(co_await target_->recover(opened.error()));

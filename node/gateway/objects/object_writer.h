@@ -32,6 +32,8 @@ class ObjectWriter final : public node::MetadataClient {
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
   // outlive the writer.
   void use_target(ObjectTarget& target) { target_ = &target; }
+  // For a part of a multipart upload, or for the object: the directory of the parts.
+  void share_upload(std::string parts_in) { parts_in_ = std::move(parts_in); }
   // Makes the writer wait for memory, which suits a client that cannot send its content again after `busy`.
   void wait_for_memory(Duration timeout) { memory_.wait_until(client_.env.now() + timeout); }
   // The content comes from other files, and reading them takes memory, too.
@@ -84,6 +86,7 @@ class ObjectWriter final : public node::MetadataClient {
   SharedTransferMemory memory_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
+  std::string parts_in_;
   FindPreserved find_preserved_;
   std::optional<ObjectCipher> cipher_;
   unsigned part_ = 0;

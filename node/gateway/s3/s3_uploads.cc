@@ -351,6 +351,14 @@ void name_operation(const std::string& upload_id, const std::vector<PartClaim>& 
   change.is_retry = true;
 }
 
+// Another request has committed the upload that the parts share, or the garbage collector has ended it. The next
+// attempt gets another one.
+bool has_upload_ended(const Error& error) { return error.is(Code::expired) && !error.is(Reason::key_expired); }
+
+Reply explain_part(const Error& error) {
+  return has_upload_ended(error) ? refuse(s3::kSlowDown, error) : explain(error, s3::kNoSuchUpload);
+}
+
 Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& target) {
   auto known = [&object] { return object.labels; };
   Result<node::Inode> stored(Code::stale);
@@ -368,7 +376,9 @@ Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& targ
     ObjectWriter writer(request.client, request.memory, known);
     writer.use_target(target);
     writer.use_cipher(object.upload.cipher);
+    writer.share_upload(object.upload.directory);
     stored = co_await writer.join(target.path(), object.ranges, std::move(options));
+    if (!stored.ok() && has_upload_ended(stored.error())) stored = Code::stale;
   }
   if (stored.is(Code::not_found))
     co_return co_await find_completed(request, object.labels.etag, refuse(s3::kNoSuchUpload));
@@ -411,12 +421,12 @@ Task<Reply> store_copied_part(S3Request& request, const Upload& upload, unsigned
   ObjectWriter writer(request.client, request.memory, [&hashed] { return hashed.labels(); });
   writer.read_from_files();
   writer.use_cipher(upload.cipher, number);
-  CO_ASSIGN_OR_EXPLAIN(
-      auto stored,
-      co_await writer.store(part_path(upload.directory, number), hashed, object_options(request.client, size)),
-      s3::kNoSuchUpload);
+  writer.share_upload(upload.directory);
+  const auto stored =
+      co_await writer.store(part_path(upload.directory, number), hashed, object_options(request.client, size));
+  if (!stored.ok()) co_return explain_part(stored.error());
   XmlWriter xml("CopyPartResult");
-  xml.add("LastModified", iso_date(stored.attributes.modified)).add("ETag", "\"" + writer.labels().etag + "\"");
+  xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + writer.labels().etag + "\"");
   if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
   co_return xml_reply(xml.finish());
 }
@@ -469,10 +479,11 @@ Task<Reply> put_part(S3Request& request) {
   ObjectBody body(request.http, request.signatures);
   ObjectWriter writer(request.client, request.memory, [&body] { return body.labels(); });
   writer.use_cipher(upload.cipher, number);
+  writer.share_upload(upload.directory);
   auto stored =
       co_await writer.store(part_path(upload.directory, number), body, object_options(request.client, body.size()));
   if (body.refused()) co_return refuse(*body.refused());
-  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
+  if (!stored.ok()) co_return explain_part(stored.error());
   Reply reply;
   describe(writer.labels(), reply.head);
   co_return reply;

@@ -232,6 +232,7 @@ Task<Status> FileCensus::separate(FileRecord copy, const FileRecord& kept) {
   inode.id = env_.random().id();
   inode.version = next_version(inode.version, env_.clock().wall_now().time_since_epoch().count());
   if (inode.manifest) inode.uploads.assign(1, env_.random().id());
+  inode.borrowed = false;
   const dht::Key old_content = key_of(copy.content_at(), RecordKind::content, copy.file.bytes);
   CO_ASSIGN_OR_RETURN(auto content, co_await metadata_.records().get(old_content, kCensusTimeout));
   if (content && inode.has_content_record()) {

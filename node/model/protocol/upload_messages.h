@@ -11,7 +11,8 @@ struct OpenUploadRequest {
   std::string path;
   std::uint8_t replicas = 0;  // copies of each chunk; 0: according to the directory's policy
   node::UploadKind kind = node::UploadKind::recorded;
-  VORTEX_FIELDS(path, replicas, kExtensions, kind)
+  std::string parts_in;  // for a part of a multipart upload, or for its object: the directory of the parts
+  VORTEX_FIELDS(path, replicas, kExtensions, kind, parts_in)
 };
 
 struct UploadRequest {

@@ -16,7 +16,7 @@ const DirectorySettings& own_settings(const Inode& directory) {
 }
 
 std::size_t estimated_size(const Inode& inode) {
-  constexpr std::size_t kFixedBytes = 223, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
+  constexpr std::size_t kFixedBytes = 224, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
   if (inode.settings) bytes += encode(*inode.settings).size();
   if (inode.lease) bytes += kLeaseBytes;

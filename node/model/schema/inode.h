@@ -81,14 +81,15 @@ struct Inode {
   // The settings in the header of a directory, if it has any.
   std::optional<DirectorySettings> settings;
   std::optional<std::uint64_t> salt;
-  TenantTag tenant;  // that has written it last
+  TenantTag tenant;       // that has written it last
+  bool borrowed = false;  // the references of its upload are not its own, since that is a shared one
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt, tenant)
+                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt, tenant, borrowed)
 };
 
 // Empty ones if the inode has none.

@@ -24,6 +24,10 @@ struct UploadKey {
   VORTEX_FIELDS(partition_key, id)
 };
 
+// The parts of a multipart upload share one upload record (docs/design/shared-uploads.md). Its partition key is the id
+// of their directory, and its own id begins like that.
+inline bool is_shared(const UploadKey& upload) { return upload.id.prefix() == upload.partition_key.prefix(); }
+
 struct Upload {
   static constexpr std::uint8_t kFormat = 3;
   UploadState state = UploadState::open;

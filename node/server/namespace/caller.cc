@@ -81,6 +81,8 @@ void Caller::hide_content(const Path& path, Inode& inode) const {
   std::erase_if(inode.attributes.xattrs, describes_content);
 }
 
+Id Caller::key_hash() const { return key.empty() ? Id() : sha256(as_bytes(key)); }
+
 Id Caller::handle_key() const {
   const Id secret = rights ? rights->handle_secret() : Id();
   return hmac_sha256(secret.bytes, as_bytes(key));

@@ -49,6 +49,8 @@ struct Caller {
   // Removes what would identify the content, unless the caller may read the path: the response to a change must not
   // tell what the file contains.
   void hide_content(const Path& path, Inode& inode) const;
+  // Its access key as uploads and chunk records name it; zero for a member.
+  Id key_hash() const;
   // Signs and verifies its file handles.
   Id handle_key() const;
 };

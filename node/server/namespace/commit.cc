@@ -55,6 +55,18 @@ Task<Result<dht::Commit>> refuse_if_current(dht::Records& records, dht::Batch ba
   co_return tested;
 }
 
+// A file that borrows references must stay as it is, and where the end of its shared upload will look for it.
+Status check_borrowers(const NamespacePlan& plan) {
+  for (const PlannedChange& change : plan.changes()) {
+    if (!change.after || !change.after->borrowed || change.takes_name()) continue;
+    const bool keeps_content = change.action == Action::attributes || change.action == Action::internal;
+    const bool is_new = change.action == Action::create || change.action == Action::replace;
+    if (!keeps_content && !(is_new && is_shared({change.at.directory, change.after->uploads.front()})))
+      return Error(Code::in_use, "the file is a part of a multipart upload in progress; copy it instead");
+  }
+  return Status();
+}
+
 // The events and their conditions are in a partition that the batch changes anyway.
 Status add_ledger_part(Tree& tree, bool omits_events, RecordedEvents recorded, dht::Batch& batch) {
   if (!tree.options().trash.partitions || (!omits_events && recorded.events.empty())) return Status();
@@ -77,6 +89,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   CO_RETURN_IF_ERROR(check_rights(plan, drafts));
   CO_RETURN_IF_ERROR(check_versions(plan));
   CO_RETURN_IF_ERROR(check_tiers(tree_, plan));
+  CO_RETURN_IF_ERROR(check_borrowers(plan));
   const bool omits_events = add_change_events(plan, audits);
   RecordedEvents recorded;
   if (!plan.events.empty()) {

@@ -288,7 +288,15 @@ void ConsistencyCheck::check_trash() {
 
 Task<Status> ConsistencyCheck::check_chunks() {
   for (const auto& [id, file] : files_) {
-    if (!file.inode.manifest) continue;
+    // Nothing keeps the chunks of a part that a mount has open after its removal.
+    if (!file.inode.manifest || (file.inode.borrowed && file.names == 0)) continue;
+    if (file.inode.borrowed) {
+      const auto lender = uploads_.find(file.inode.uploads.front());
+      if (lender == uploads_.end())
+        report_.defect("file " + id.short_hex() + " borrows the references of an upload that has ended");
+      // Its object is stored, and it is about to be removed.
+      if (lender != uploads_.end() && lender->second.state == UploadState::committed) continue;
+    }
     std::set<ChunkId> chunks;
     ManifestWalk walk(env_, nodes_, std::bind_front(note_chunk, std::ref(chunks)));
     Status walked = co_await walk.run(*file.inode.manifest);

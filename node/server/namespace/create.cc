@@ -61,7 +61,9 @@ void fill(Inode& inode, const NewContent& content) {
   inode.patched = !content.patches.empty();
   const std::uint64_t in_chunks = content.manifest ? content.manifest->size - content.manifest->holes : 0;
   inode.holes = content.size - std::min(content.size, in_chunks + content.small.size() + content.patches.size());
-  if (!content.keeps_uploads) inode.uploads.clear();
+  if (content.keeps_uploads) return;
+  inode.uploads.clear();
+  inode.borrowed = false;
 }
 
 // Extended attributes describe the content that they come with. But access control lists stay, like the mode: without
@@ -398,11 +400,20 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
 
 Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode) {
   CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(tx.records(), *content.upload, tx.left()));
-  upload.value.state = UploadState::committed;
-  upload.value.inode = inode.id;
-  CO_ASSIGN_OR_RETURN(upload.value.storage_class,
-                      co_await permitted_class_of(tx.tree(), inode, plan.tenant(inode.tenant), tx.left()));
-  upload.value.manifest = content.added ? content.added : content.manifest;
+  const ChangeTarget& at = *plan.targets().front();
+  // Those who may read a part can learn the key of its upload.
+  if (is_shared(*content.upload) && upload.value.stored_by != at.caller.key_hash())
+    co_return Error(Code::permission_denied, "permission denied: the upload belongs to another access key");
+  if (is_shared(*content.upload) && at.directory.id == content.upload->partition_key) {
+    inode.borrowed = true;
+    upload.value.renewed = tx.tree().wall_now();
+  } else {
+    upload.value.state = UploadState::committed;
+    upload.value.inode = inode.id;
+    CO_ASSIGN_OR_RETURN(upload.value.storage_class,
+                        co_await permitted_class_of(tx.tree(), inode, plan.tenant(inode.tenant), tx.left()));
+    upload.value.manifest = content.added ? content.added : content.manifest;
+  }
   plan.require_version(upload_key(*content.upload), upload.version);
   plan.write(upload_key(*content.upload), encode_record(upload.value));
   co_return add_upload(inode.uploads, content.upload->id);

@@ -341,7 +341,7 @@ PlannedChange& NamespacePlan::remove_directory(Action action, const ChangeTarget
 void NamespacePlan::release_content(Tree& tree, const Id& partition_key, const Inode& inode,
                                     const std::optional<chunker::Manifest>& kept) {
   if (inode.has_content_record()) erase(key_of(partition_key, RecordKind::content, inode.id.bytes));
-  if (!inode.manifest || kept == inode.manifest) return;
+  if (!inode.manifest || inode.borrowed || kept == inode.manifest) return;
   const std::optional<ChunkId> chunk = only_chunk_of(*inode.manifest);
   const bool has_one_reference = chunk && !kept && inode.uploads.size() == 1 && !in_series(inode.uploads.front());
   if (has_one_reference && tree.partition_keys().are_near(*chunk, partition_key))

@@ -91,6 +91,8 @@ bool TrashChanges::keep_unlisted(TrashRecord record, const Id& file) {
 
 bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size,
                              const Tree::Trash& target) {
+  // Its chunks may be gone when the shared upload has ended.
+  if (entry.inode && entry.inode->borrowed) return false;
   if (target && keep(from, {.entry = encode_record(entry)}, entry.id, size, *target)) return true;
   return keep_unlisted({from.name, encode_record(entry), from.partition_key}, entry.id);
 }

@@ -44,6 +44,7 @@ Task<Status> plan_own_references(TreeTransaction& tx, NamespacePlan& plan, const
   copy.links = 1;
   copy.lease.reset();
   copy.uploads.clear();
+  copy.borrowed = false;
   if (!copy.manifest) co_return Status();
   const NewContent content = NewContent::in_chunks(*copy.manifest, tx.referred[original]);
   plan.version_uploads.push_back(*content.upload);

@@ -146,6 +146,7 @@ Task<Status> ChunkRecords::renew_if_due(UploadKey upload, Instant& renewed, Dura
 }
 
 Task<Status> ChunkRecords::abort_upload(UploadKey name, Duration timeout) {
+  if (is_shared(name)) co_return Status();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(auto upload, co_await read_stored<Upload>(records_, upload_key(name), timeout));
     const UploadState before = std::exchange(upload.value.state, UploadState::aborted);

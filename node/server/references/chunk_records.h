@@ -33,6 +33,9 @@ class ChunkRecords {
   std::function<Task<Status>(ChunkId, TierObject)> erase_object;
   // The receipt fence in the partition of this key (docs/design/direct-uploads.md); nothing if there are no bins.
   std::function<std::optional<dht::Key>(const Id&)> fence_near = [](const Id&) { return std::nullopt; };
+  // For the files in this directory that borrow from a shared upload: gives them references of their own if that is
+  // open, and removes them if it is committed.
+  std::function<Task<Status>(Id directory, UploadState)> end_loans;
   TenantSpace* tenant_space = &TenantSpace::unlimited();
   FileTime wall_now() const;
 
@@ -75,7 +78,7 @@ class ChunkRecords {
   // Completes a committed upload: its references name the inode from now on, and the upload record is removed.
   // `overdue`: as for resolve_upload().
   Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, Duration timeout, bool overdue = false);
-  // Called when the writer gives up. `precondition_failed` when the upload is committed.
+  // Called when the writer gives up. `precondition_failed` when the upload is committed. A shared upload stays open.
   Task<Status> abort_upload(UploadKey upload, Duration timeout);
 
   Task<Result<std::optional<ChunkRecord>>> get(ChunkId chunk, Duration timeout);

@@ -56,7 +56,11 @@ Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, D
     }
   }
   // All references in use name the inode now. A pending reference without an upload record is garbage.
-  CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::nullopt, timeout));
+  std::optional<ByteVector> rest;
+  // The gateway is about to remove the parts. If it fails, the garbage collector comes here again.
+  if (is_shared(name) && std::exchange(upload.manifest, std::nullopt)) rest = encode_record(upload);
+  if (is_shared(name) && !rest) CO_RETURN_IF_ERROR(co_await end_loans(name.partition_key, upload.state));
+  CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::move(rest), timeout));
   co_return Status();
 }
 
@@ -90,6 +94,9 @@ Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, 
   if (upload.state == UploadState::committed)
     co_return co_await confirm(name, nodes, timeout, overdue && record->version == version);
   if (upload.state == UploadState::open && record->version != version) co_return Status();
+  // A part that is committed meanwhile changes the version.
+  if (upload.state == UploadState::open && is_shared(name))
+    CO_RETURN_IF_ERROR(co_await end_loans(name.partition_key, upload.state));
   std::optional<ByteVector> next;
   if (std::exchange(upload.state, UploadState::aborted) == UploadState::open) next = encode_record(upload);
   CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::move(next), timeout));

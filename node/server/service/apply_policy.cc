@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "node/server/namespace/tier_rules.h"
-#include "node/server/service/file_service.h"
+#include "node/server/service/file_task.h"
 
 namespace vnetfs::node {
 
@@ -87,6 +87,13 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
     if (const TenantTag payer = tenant_of_place(at, now); std::exchange(now.tenant, payer) != payer)
       CO_RETURN_IF_ERROR(co_await tree.charge(at.directory, at.name, payer, timeout));
     if (!now.manifest) co_return PolicyProgress();
+    // The references that a part borrows will be those of its object, which may have another policy.
+    if (now.borrowed) {
+      const std::shared_ptr<FileTask> work = consolidate(at.directory.id, at.name, now.id, caller.payer());
+      if (!work) co_return Error(Code::busy, "too many files are being reorganized");
+      CO_RETURN_IF_ERROR(co_await work->wait(timeout));
+      continue;
+    }
     // An upload that was committed during the first walk may be older than the policy. Later ones hardly are.
     if (now.uploads == file.uploads || (complete && walks > 1)) co_return as_told_to(caller, progress);
     file = std::move(now);

@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include "base/deadline.h"
-#include "base/hash.h"
 #include "node/model/access/key_use.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/snapshots.h"
+#include "node/server/service/file_task.h"
 #include "node/server/service/handlers.h"
+#include "node/server/service/shared_upload.h"
 
 namespace vnetfs::node {
 
@@ -18,10 +20,10 @@ constexpr std::size_t kEditedNodesMax = 16 * kMiB;
 // Rewriting a large file takes long, so one party must not occupy all places.
 constexpr std::size_t kRewritesOfParty = 2, kRewritesMax = 2 * kRewritesOfParty;
 
-// The caller's access key as recorded in chunk records; zero for members.
-Id stored_by(const Caller& caller) {
-  if (caller.key.empty()) return Id();
-  return sha256(as_bytes(caller.key));
+template <class Work>
+Task<Status> result_of(std::shared_ptr<Work> work) {
+  if (!work) co_return Error(Code::busy, "too many files are being reorganized");
+  co_return co_await work->wait(std::chrono::minutes(10));
 }
 
 // The label of a client's access key, for messages; its user or its id if it has none.
@@ -59,6 +61,10 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
                             .committed = [this](const UploadKey& upload) { follow(upload); },
                             .has_disks = [this](const std::string& name) { return chunks_.has_disks(name); },
                             .has_tier = [this](const std::string& name) { return chunks_.has_tier(name); }};
+  const Consolidate own_upload = [this](const Id& directory, const std::string& name, const Id& file) {
+    return result_of(consolidate(directory, name, file, LoopClient()));
+  };
+  chunks_.end_loans = std::bind_front(end_loans, std::ref(names_.tree()), own_upload);
   chunks_.fence_near = [&keys = names_.tree().partition_keys()](const Id& near) -> std::optional<dht::Key> {
     if (keys.bins().empty()) return std::nullopt;
     return key_of(keys.bin_near(near), RecordKind::receipt_fence);
@@ -192,20 +198,32 @@ Task<Result<OpenedUpload>> FileService::upload_rules(const ChangeTarget& at, std
 Upload FileService::record_of(const OpenedUpload& opened, const Caller& caller) {
   return {.wanted = opened.policy.protection(),
           .required = opened.required,
-          .stored_by = stored_by(caller),
+          .stored_by = caller.key_hash(),
           .tenant = opened.tenant,
           .by_other = !caller.belongs_to_tenant()};
 }
 
 Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string path, std::uint8_t replicas,
-                                                    Duration timeout) {
+                                                    Duration timeout, std::string parts_in) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, timeout));
   CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await upload_rules(at, replicas, timeout));
   if (caller.belongs_to_tenant()) {
     CO_ASSIGN_OR_RETURN(opened.bytes_max, co_await quota_bytes_in(names_.tree(), at.directory.id, timeout));
   }
-  const Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
-  CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, record_of(opened, caller), timeout));
+  const Upload record = record_of(opened, caller);
+  std::optional<UploadKey> upload;
+  if (!parts_in.empty()) {
+    const auto parts = co_await names_.find_directory(caller, std::move(parts_in), Permission::create, timeout);
+    if (parts.ok() && !uploads_directory_above(parts->path.to_string()).empty()) {
+      const SharedUse use = parts->id == at.directory.id ? SharedUse::part : SharedUse::object;
+      CO_ASSIGN_OR_RETURN(upload, co_await share_upload(names_.tree(), chunks_, parts->id, record, use, timeout));
+    }
+  }
+  if (!upload) {
+    const Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
+    CO_ASSIGN_OR_RETURN(upload, co_await chunks_.open_upload(partition_key, record, timeout));
+  }
+  opened.upload = *upload;
   kill_point(env_, kill_points::kUploadOpened);
   co_return opened;
 }
@@ -234,7 +252,7 @@ Task<Result<Inode>> FileService::commit_content(Caller caller, std::string path,
   CO_ASSIGN_OR_RETURN(Inode inode, co_await names_.put(std::move(caller), std::move(path), std::move(content),
                                                        std::move(attributes), std::move(change)));
   kill_point(env_, kill_points::kCommitted);
-  if (upload) follow(*upload);
+  if (upload && !inode.borrowed) follow(*upload);
   co_return inode;
 }
 

@@ -72,7 +72,9 @@ class FileService {
   Task<Result<Found>> look_up(Caller caller, std::string path, FollowSymlinks follow, bool content, Duration timeout);
   Task<Result<Inode>> store_small(Caller caller, std::string path, ByteVector content, Attributes attributes,
                                   Change change);
-  Task<Result<OpenedUpload>> open_upload(Caller caller, std::string path, std::uint8_t replicas, Duration timeout);
+  // With `parts_in`, it returns the shared upload of that directory if it can.
+  Task<Result<OpenedUpload>> open_upload(Caller caller, std::string path, std::uint8_t replicas, Duration timeout,
+                                         std::string parts_in = std::string());
   // Changes nothing (docs/design/direct-uploads.md).
   Task<Result<OpenedUpload>> open_direct(Caller caller, std::string path, UploadKind kind, Duration timeout);
   // `permission_denied` when the manifest names chunks that were not stored with the upload, unless the caller may read

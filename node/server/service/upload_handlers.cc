@@ -16,7 +16,8 @@ Task<Result<OpenedUpload>> serve_open_upload(FileService& service, net::RequestC
   const Duration timeout = time_left(service.env(), context);
   if (request.kind != UploadKind::recorded)
     return service.open_direct(service.caller_of(context), std::move(request.path), request.kind, timeout);
-  return service.open_upload(service.caller_of(context), std::move(request.path), request.replicas, timeout);
+  return service.open_upload(service.caller_of(context), std::move(request.path), request.replicas, timeout,
+                             std::move(request.parts_in));
 }
 
 Task<Status> serve_renew_upload(FileService& service, net::RequestContext context, net::UploadRequest request) {

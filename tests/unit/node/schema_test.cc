@@ -106,7 +106,7 @@ TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  const std::size_t extensions = 8 + sizeof(inode.holes);  // their length, and seven fields of one byte
+  const std::size_t extensions = 9 + sizeof(inode.holes);  // their length, and eight fields of one byte
   EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - extensions))), bytes);
 }
 
