@@ -17,6 +17,8 @@ class Channel;
 struct CallOptions {
   Duration timeout = kCallTimeout;
   Buffer payload;
+  // For clients: if the peer does not lead this partition, it also says who does (NetworkContext::on_redirect).
+  std::optional<std::uint16_t> partition;
 
   CallOptions() = default;
   explicit CallOptions(Duration limit) : timeout(limit) {}

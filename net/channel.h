@@ -76,7 +76,8 @@ class Channel final : private Admission {
                Buffer payload = Buffer()) {
     return start(call, Method::kInfo, Encodable(request), timeout, std::move(payload));
   }
-  Status start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout, Buffer payload);
+  Status start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout, Buffer payload,
+               std::optional<std::uint16_t> partition = std::nullopt);
 
   // Sends a notice, of which the caller never learns whether it was executed. Its handler must not be a coroutine.
   // Notices are outside the window: the caller limits them, for example by queued_bytes().
@@ -113,6 +114,7 @@ class Channel final : private Admission {
   bool serves(const FrameHeader& header) const;
   Status handle(Frame& frame);
   Status handle_request(Frame& frame);
+  void name_leader(std::uint16_t partition);
   void refuse(const FrameHeader& header);
   Status handle_answer(Frame& frame);
   void handle_pong(std::uint64_t id);

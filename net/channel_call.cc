@@ -24,8 +24,8 @@ Status AwaitedCall::take() {
   return result_ ? std::move(*result_) : Code::cancelled;
 }
 
-Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout,
-                      Buffer payload) {
+Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout, Buffer payload,
+                      std::optional<std::uint16_t> partition) {
   if (!open()) return Error(Code::unreachable, std::string(close_reason_->message()));
   if (payload.size() > method.request_payload_max) {
     window_.notify();  // the space that this call may have waited for goes to the next one
@@ -33,8 +33,9 @@ Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable req
   }
   if (!window_.fits(payload.size(), method.priority))
     return Error(Code::busy, "too many calls to this peer").with_retry_after(kBusyRetryMs);
-  auto bytes = writer_.add_request(method, calls_.next_id(), request, timeout, std::move(payload),
-                                   LoopScheduler::payer(env_.loop()));
+  auto bytes =
+      writer_.add_request(method, calls_.next_id(), request, timeout, std::move(payload),
+                          partition.value_or(LoopScheduler::payer(env_.loop())), partition ? kFlagPartition : 0);
   if (!bytes.ok()) window_.notify();
   RETURN_IF_ERROR(bytes);
   attach(call, method, timeout, *bytes);

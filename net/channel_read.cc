@@ -175,6 +175,9 @@ Status Channel::handle(Frame& frame) {
     case Kind::pause:
       if (peer_.role == Role::member) obey_pause(env_.loop(), frame.header.request_id);
       return Status();
+    case Kind::redirect:
+      if (context_.on_redirect) context_.on_redirect(Redirect::in(frame.header.request_id));
+      return Status();
     case Kind::goodbye:
       return handle_goodbye(frame);
   }
@@ -204,6 +207,7 @@ Status Channel::handle_request(Frame& frame) {
   }
   if (requests_.running(header.request_id)) return Error(Code::bad_message, "request id in use");
   last_request_ = std::max(last_request_, header.request_id);
+  if ((header.flags & kFlagPartition) != 0) name_leader(header.payer);
   RequestContext context(this, &peer_, deadline, header.request_id, std::move(frame.payload));
   // The time of a bulk request follows its bytes, which other limits share.
   const LoopPayer payer = peer_.role == Role::member && method.priority == Priority::normal ? header.payer : 0;
@@ -214,6 +218,12 @@ Status Channel::handle_request(Frame& frame) {
   const Duration pause = step.end(method.idempotent ? RemoteStep::Effect::reads : RemoteStep::Effect::commits);
   if (pause > Duration(0) && open()) writer_.send_control(Kind::pause, id_of_pause(payer, pause));
   return served;
+}
+
+void Channel::name_leader(std::uint16_t partition) {
+  const std::optional<NodeId> leader = context_.other_leader ? context_.other_leader(partition) : std::nullopt;
+  const std::uint64_t id = leader ? Redirect{partition, leader->prefix()}.id() : 0;
+  if (id != 0) writer_.send_control(Kind::redirect, id);
 }
 
 void Channel::refuse(const FrameHeader& header) {

@@ -41,7 +41,8 @@ Status check_plain(const FrameHeader& header, std::uint32_t body_max) {
 }
 
 Status check_fields(const FrameHeader& header) {
-  if ((header.flags & ~kFlagPayloadChecksum) != 0) return malformed("reserved bits are set");
+  const int known_flags = kFlagPayloadChecksum | (header.kind == Kind::request ? kFlagPartition : 0);
+  if ((header.flags & ~known_flags) != 0) return malformed("reserved bits are set");
   if (header.payer != 0 && header.kind != Kind::request) return malformed("unexpected payer");
   if (!(header.flags & kFlagPayloadChecksum) && header.payload_checksum != 0)
     return malformed("payload checksum without its flag");
@@ -59,6 +60,7 @@ Status check_fields(const FrameHeader& header) {
     case Kind::ping:
     case Kind::pong:
     case Kind::pause:
+    case Kind::redirect:
       if (header.method != 0) return malformed("unexpected method");
       if (header.body_length != 0 || header.body_checksum != 0) return malformed("unexpected body");
       return check_plain(header, 0);

@@ -27,14 +27,28 @@ enum class Kind : std::uint8_t {
   pong = 6,     //
   goodbye = 7,  // the last frame of its sender, with the reason; body: GoodbyeBody
   pause = 8,    // between members: a payer uses too much time; id: the payer, and above its 16 bits the microseconds
+  // To a client, before the response: another node leads the partition of its request. id: see Redirect.
+  redirect = 9,
 };
-inline constexpr std::uint8_t kKindMax = 8;
+inline constexpr std::uint8_t kKindMax = 9;
+
+// What a frame of the kind `redirect` says.
+struct Redirect {
+  static constexpr std::uint64_t kLeaderMask = ~std::uint64_t(0xffff);
+  std::uint16_t partition = 0;
+  std::uint64_t leader = 0;  // the prefix of its id, within the mask
+
+  static Redirect in(std::uint64_t id) { return {static_cast<std::uint16_t>(id), id & kLeaderMask}; }
+  std::uint64_t id() const { return (leader & kLeaderMask) | partition; }
+  bool names(const NodeId& node) const { return (node.prefix() & kLeaderMask) == leader; }
+};
 
 // The id of a notice: a request that gets neither a response nor an error.
 inline constexpr std::uint64_t kNoticeId = 0;
 
 // Bits of FrameHeader::flags. All other bits are zero.
 inline constexpr std::uint16_t kFlagPayloadChecksum = 1;  // payload_checksum is set
+inline constexpr std::uint16_t kFlagPartition = 2;  // a client's request: `payer` is the partition that it concerns
 
 // The layout on the wire: little-endian, without gaps.
 struct FrameHeader {

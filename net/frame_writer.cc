@@ -13,11 +13,13 @@ FrameHeader header_of(Kind kind, const MethodInfo& method, std::uint64_t id, boo
 }  // namespace
 
 Result<std::size_t> FrameWriter::add_request(const MethodInfo& method, std::uint64_t id, Encodable request,
-                                             Duration timeout, Buffer payload, std::uint16_t payer) {
+                                             Duration timeout, Buffer payload, std::uint16_t payer,
+                                             std::uint16_t flags) {
   auto ms = std::chrono::ceil<milliseconds>(std::clamp<Duration>(timeout, milliseconds(1), kCallTimeoutMax)).count();
   FrameHeader header = header_of(Kind::request, method, id, !payload.empty());
   header.deadline_ms = static_cast<std::uint32_t>(ms);
   header.payer = payer;
+  header.flags |= flags;
   const std::size_t before = queue_.bytes();
   RETURN_IF_ERROR(queue_.add(method.priority, header, request, method.body_max, std::move(payload)));
   return queue_.bytes() - before;

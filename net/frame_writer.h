@@ -21,7 +21,7 @@ class FrameWriter {
 
   // Returns the size of the frame. Call wake() or write_now() afterwards.
   Result<std::size_t> add_request(const MethodInfo& method, std::uint64_t id, Encodable request, Duration timeout,
-                                  Buffer payload, std::uint16_t payer = 0);
+                                  Buffer payload, std::uint16_t payer = 0, std::uint16_t flags = 0);
   // Sends an error instead if the response exceeds a limit.
   void send_response(const MethodInfo& method, std::uint64_t id, Encodable response, Buffer payload);
   // The size of all responses so far, including those that are still queued.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -18,6 +19,7 @@ namespace vnetfs::net {
 class Dispatcher;
 class RequestScheduler;
 struct PeerInfo;
+struct Redirect;
 
 struct NetMetrics {
   explicit NetMetrics(Metrics& metrics);
@@ -55,6 +57,10 @@ class NetworkContext {
   Load load;
   LinkMeter link{env};
   RequestScheduler* scheduler = nullptr;  // for the requests of clients
+  // Of a node: the leader of a partition, if it knows of one other than itself. May be empty, like the next one.
+  std::function<std::optional<NodeId>(std::uint16_t partition)> other_leader;
+  // Of a client. It must not make calls.
+  std::function<void(const Redirect&)> on_redirect;
   MemberHosts member_hosts;
   NetMetrics metrics;
 

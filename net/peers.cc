@@ -128,7 +128,8 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
     }
     const Instant begun = env_.now();
     AwaitedCall waiting(env_.loop(), exchange);
-    Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - begun, options.payload);
+    Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - begun, options.payload,
+                                 options.partition);
     if (sent.is(Code::unreachable) && !last_try) continue;
     if (!sent.ok()) co_return sent;
     if (!waiting.finished()) co_await waiting.wait();

@@ -20,6 +20,8 @@ class Server {
 
   // It must outlive all connections.
   void schedule_with(RequestScheduler& scheduler) { context_.scheduler = &scheduler; }
+  // See NetworkContext::other_leader.
+  void name_leaders_with(decltype(NetworkContext::other_leader) find) { context_.other_leader = std::move(find); }
   // Starts accepting.
   Status listen(const Address& at);
   bool listening() const { return listener_ != nullptr; }

@@ -96,6 +96,7 @@ Task<Status> Node::Parts::open() {
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->epochs());
   serve_leaders(dispatcher, files->service(), [this](const Id& key) { return leaders->leader_of(key); });
+  membership->server().name_leaders_with(std::bind_front(&KnownLeaders::other_leader, leaders.get()));
   quota_service = std::make_unique<QuotaService>(*quotas, files->service());
   quota_service->serve(dispatcher);
   serve_sessions();

@@ -538,8 +538,12 @@ Task<Status> read_on_other_days(Env& env, Attacks* attacks) {
   node::FetchOptions options;
   auto fetched = co_await reader.fetcher.fetch(kSingle, sink, std::move(options));
   attacks->expect(gateway_of(reader) == gateway, "an expired token has changed where all requests are sent");
-  const Status renewed = co_await renew_while_busy(reader, *attacks);
   co_await reader.session.stop();
+  // That session has made so many requests that it asks only the leader.
+  FullClient busy(env, attacks->plan, attacks->reader);
+  Status renewed = co_await busy.session.connect(kAccessTimeout);
+  if (renewed.ok()) renewed = co_await renew_while_busy(busy, *attacks);
+  co_await busy.session.stop();
   if (!fetched.ok()) co_return fetched.error();
   CO_RETURN_IF_ERROR(renewed);
   attacks->expect(equal(sink.take(), attacks->single), "a file has other content on another day");

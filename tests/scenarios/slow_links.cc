@@ -192,7 +192,10 @@ Task<Status> SlowLinks::store_small_files(node::ClientParts& client) {
   const net::Target gateway = client.session.any_member();
   const Instant deadline = client.env.now() + kTimeout;
   const std::vector<net::Member> members = client.session.members().members;
-  for (const net::Member& member : members) co_await client.session.connect_to(member.id, deadline);
+  for (const net::Member& member : members) {
+    const net::Target target = member.address == gateway.address ? gateway : client.session.target(member.id);
+    (void)(co_await client.session.peers().channel(target, net::Purpose::control, deadline)).ok();
+  }
   BoundedTasks batches(client.env.loop(), batches_per_second());
   for (std::size_t i = 0; i < 3 * batches_per_second(); ++i) {
     co_await batches.start(store_batch(client));

@@ -10,51 +10,83 @@ namespace vnetfs::node {
 
 namespace {
 
-// The leaders are asked for after so many requests for each part of a directory, and at most once in this time.
+// A session uses leaders after so many requests. The parts of a directory are asked for after as many for each of them,
+// and at most once in this time.
 constexpr std::size_t kRouteAfterRequests = 32;
 constexpr Duration kRouteValid = seconds(2);
 constexpr Duration kFindTimeout = seconds(3);
 constexpr std::size_t kFindingMax = 4, kRouteLevelsMax = 16;
 
-const NodeId& leader_of(const std::vector<net::PartLeader>& leaders, std::string_view name) {
+std::uint16_t partition_among(const std::vector<net::PartLeader>& parts, std::string_view name) {
+  if (parts.size() == 1) return parts.front().partition;
   const auto behind =
-      std::ranges::upper_bound(leaders.begin() + 1, leaders.end(), hash_of(name), {}, &net::PartLeader::first_hash);
-  return std::prev(behind)->leader;
+      std::ranges::upper_bound(parts.begin() + 1, parts.end(), hash_of(name), {}, &net::PartLeader::first_hash);
+  return std::prev(behind)->partition;
 }
 
 }  // namespace
 
-std::optional<NodeId> LeaderRoutes::leader_for(std::string_view path) {
-  std::optional<NodeId> leader;
+LeaderRoutes::LeaderRoutes(Env& env, Session& session, std::shared_ptr<RouteTable> table)
+    : env_(env),
+      session_(session),
+      table_(table ? std::move(table) : std::make_shared<RouteTable>()),
+      tasks_(env.loop()) {}
+
+bool LeaderRoutes::may_begin_task() const { return tasks_.size() < kFindingMax && !tasks_.cancelled(); }
+
+bool LeaderRoutes::is_due(const RouteTable::Directory& directory, std::size_t level) {
+  if (env_.now() < directory.ask_after || !may_begin_task()) return false;
+  if (level == 0 && directory.ask_after == Instant() && requests_ >= kRouteAfterRequests) return true;
+  return directory.requests >= kRouteAfterRequests * std::max<std::size_t>(directory.parts.size(), 1) ||
+         env_.buggify("client: ask for leaders early");
+}
+
+std::optional<std::uint16_t> LeaderRoutes::partition_for(std::string_view path) {
+  std::optional<std::uint16_t> partition;
+  ++requests_;
   // The directories in the root are in other partitions than their entries.
   std::size_t slash = path.find('/', 1);
   if (slash == std::string_view::npos) slash = path.find('/');
   for (std::size_t level = 0; level < kRouteLevelsMax && slash != std::string_view::npos; ++level) {
-    const std::string_view directory = path.substr(0, slash + 1);
-    slash = path.find('/', directory.size());
-    Route& route = routes_[xxh3(as_bytes(directory))];
-    if (!route.leaders.empty()) leader = leader_of(route.leaders, path.substr(0, slash).substr(directory.size()));
-    if (++route.requests == 1 && route.ask_after == Instant()) break;  // so nothing below it is known either
-    const bool due = route.requests >= kRouteAfterRequests * std::max<std::size_t>(route.leaders.size(), 1) ||
-                     env_.buggify("client: ask for leaders early");
-    if (!due || env_.now() < route.ask_after || tasks_.size() >= kFindingMax || tasks_.cancelled()) continue;
-    route.requests = 0;
-    route.ask_after = env_.now() + kRouteValid;
-    tasks_.spawn(find_leaders(std::string(directory)));
+    const std::string_view name = path.substr(0, slash + 1);
+    slash = path.find('/', name.size());
+    RouteTable::Directory& directory = table_->directories[xxh3(as_bytes(name))];
+    if (!directory.parts.empty())
+      partition = partition_among(directory.parts, path.substr(0, slash).substr(name.size()));
+    const bool is_new = ++directory.requests == 1 && directory.ask_after == Instant();
+    if (is_due(directory, level)) {
+      directory.requests = 0;
+      directory.ask_after = env_.now() + kRouteValid;
+      tasks_.spawn(find_parts(std::string(name)));
+    }
+    if (is_new) break;  // so nothing below it is known either
   }
-  return leader;
+  return partition;
 }
 
-Task<void> LeaderRoutes::find_leaders(std::string directory) {
+NodeId LeaderRoutes::leader_of(std::uint16_t partition) const {
+  const auto found = table_->leaders.find(partition);
+  return found == table_->leaders.end() ? NodeId() : found->second;
+}
+
+Task<void> LeaderRoutes::find_parts(std::string directory) {
   const std::uint64_t key = xxh3(as_bytes(directory));
   net::IdentifyFileRequest request{.path = std::move(directory)};
-  const Instant deadline = env_.now() + kFindTimeout;
   const net::CallOptions options(kFindTimeout);
   auto reply = co_await session_.peers().call<net::IdentifyFile>(session_.any_member(), std::move(request), options);
   if (!reply.ok()) co_return;
-  const std::vector<net::PartLeader>& leaders = reply->response.leaders;
-  routes_.put(key, {.leaders = leaders, .ask_after = env_.now() + kRouteValid}, 1 + leaders.size() / 2);
-  for (const net::PartLeader& part : leaders) co_await session_.connect_to(part.leader, deadline);
+  const std::vector<net::PartLeader>& parts = reply->response.leaders;
+  table_->directories.put(key, {.parts = parts, .ask_after = env_.now() + kRouteValid}, 1 + parts.size() / 2);
+  for (const net::PartLeader& part : parts) learn(part.partition, part.leader);
+}
+
+void LeaderRoutes::connect_to(const net::Target& leader) {
+  const bool worth = requests_ >= kRouteAfterRequests || env_.buggify("client: connect to leaders early");
+  if (worth && may_begin_task()) tasks_.spawn(connect(leader));
+}
+
+Task<void> LeaderRoutes::connect(net::Target leader) {
+  (void)(co_await session_.peers().channel(std::move(leader), net::Purpose::control, env_.now() + kFindTimeout)).ok();
 }
 
 }  // namespace vnetfs::node

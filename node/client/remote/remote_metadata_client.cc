@@ -65,10 +65,12 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
   Backoff backoff(env_, env_.now() + timeout, kRetryPauseMin, kRetryPauseMax);
   bool unknown = false, met_stranger = false;
   std::optional<Error> isolation;  // says more than the errors of nodes that are down
-  for (auto chosen = member && *member ? *member : selector_.leader_for(route);; chosen.reset()) {
+  NodeSelector::Route first = member && *member ? NodeSelector::Route{*member} : selector_.route_for(route);
+  for (std::optional<net::Target>& chosen = first.leader;; chosen.reset()) {
     net::Target target = chosen ? *chosen : selector_.next();
     if (member) *member = target;
     net::CallOptions options(std::max<Duration>(backoff.left(), milliseconds(1)));
+    options.partition = std::exchange(first.partition, std::nullopt);
     const Status sent = co_await peers_.send(target, exchange, std::move(options));
     if (!chosen) selector_.ended(target);
     if (sent.ok()) co_return sent;

@@ -67,8 +67,12 @@ class NodeSelector {
   virtual net::Target next() = 0;
   // Called once for each next(), also after a failure.
   virtual void ended(const net::Target&) {}
-  // The member that is best for this route_of(), if one is known and can be used at once.
-  virtual std::optional<net::Target> leader_for(std::string_view) { return std::nullopt; }
+  struct Route {
+    std::optional<net::Target> leader;       // if one is known and can be used at once
+    std::optional<std::uint16_t> partition;  // as in CallOptions
+  };
+  // Where a request with this route_of() should go.
+  virtual Route route_for(std::string_view) { return {}; }
   virtual void failed(const net::Target& target, const Error& error) = 0;
   // Where the tokens of opened files are kept, if they are needed.
   virtual TokenCache* tokens() { return nullptr; }

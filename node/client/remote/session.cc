@@ -68,6 +68,10 @@ Session::Session(Env& env, SessionOptions options)
   CHECK(!options_.addresses.empty());
   net_context_.backoff_max = kBackoffMax;
   net_context_.extends_handshakes = true;
+  net_context_.on_redirect = [this](const net::Redirect& redirect) {
+    for (const net::Member& member : members_.members)
+      if (redirect.names(member.id)) routes_.learn(redirect.partition, member.id);
+  };
   gateway_ = net::Target(options_.addresses.front());
 }
 
@@ -259,17 +263,15 @@ std::optional<net::Target> Session::leader_target(const NodeId& leader) const {
   return known->address == gateway_.address ? gateway_ : net::Target(leader, known->address);
 }
 
-std::optional<net::Target> Session::leader_for(std::string_view route) {
-  if (members_.members.size() < 2) return std::nullopt;
+NodeSelector::Route Session::route_for(std::string_view path) {
+  if (members_.members.size() < 2) return {};
   active_until_ = env_.now() + kActiveFor;
-  const std::optional<NodeId> leader = routes_.leader_for(route);
-  std::optional<net::Target> target = leader ? leader_target(*leader) : std::nullopt;
-  return target && peers_.connected(*target) ? target : std::nullopt;
-}
-
-Task<void> Session::connect_to(NodeId leader, Instant deadline) {
-  std::optional<net::Target> target = leader_target(leader);
-  if (target) (void)(co_await peers_.channel(std::move(*target), net::Purpose::control, deadline)).ok();
+  Route route{.partition = routes_.partition_for(path)};
+  if (route.partition) route.leader = leader_target(routes_.leader_of(*route.partition));
+  if (!route.leader || peers_.connected(*route.leader)) return route;
+  // No request must wait to find out that a member cannot be reached.
+  routes_.connect_to(*route.leader);
+  return {};
 }
 
 const net::Member* Session::member(const NodeId& id) const {

@@ -26,6 +26,7 @@ struct SessionOptions {
   net::Transport transport = net::Transport::tls;
   // How often the list of members is refreshed while the client is idle.
   Duration refresh = seconds(5);
+  std::shared_ptr<RouteTable> routes;  // to share it with other sessions on the same loop
 
   SessionOptions() {}
 };
@@ -59,9 +60,7 @@ class Session final : public NodeSelector, public ClusterView {
   // Chooses a node like next(), but does not count the request, so ended() must not follow.
   net::Target any_member();
   void ended(const net::Target&) override { decrease(in_flight_); }
-  std::optional<net::Target> leader_for(std::string_view route) override;
-  // Opens the connection that leader_for() demands: no request must wait to find out that a member cannot be reached.
-  Task<void> connect_to(NodeId leader, Instant deadline);
+  Route route_for(std::string_view path) override;
   void failed(const net::Target& target, const Error& error) override;
   const dht::Ring& ring() override { return ring_; }
   net::Target target(const NodeId& node) override;
@@ -113,7 +112,7 @@ class Session final : public NodeSelector, public ClusterView {
   static constexpr std::size_t kRefusersMax = 4096;
   LruCache<ChunkId, net::Target> refusers_{kRefusersMax};  // of chunks whose tokens were refused and not renewed yet
   net::WaitQueue refresh_early_;
-  LeaderRoutes routes_{env_, *this};
+  LeaderRoutes routes_{env_, *this, options_.routes};
   TaskGroup tasks_;
 };
 

@@ -33,6 +33,11 @@ bool is_password_of(const WrappedKey& wrapped, const std::string& password) {
   return key.ok() && unwrap(wrapped, *key).ok();
 }
 
+node::SessionOptions with_shared_routes(node::SessionOptions options) {
+  options.routes = std::make_shared<node::RouteTable>();
+  return options;
+}
+
 }  // namespace
 
 bool is_administrator(const net::AccessKey& key) { return key.rights && key.rights->administrator(); }
@@ -43,7 +48,7 @@ KeyClient::KeyClient(Env& env, node::SessionOptions options)
 KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node)
     : env_(env),
       find_(std::move(find)),
-      common_(std::move(common)),
+      common_(with_shared_routes(std::move(common))),
       own_node_(std::move(own_node)),
       lookups_(env.loop(), kLookupsAtOnce),
       connecting_(env.loop(), kConnectingMax),

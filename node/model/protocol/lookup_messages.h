@@ -113,7 +113,8 @@ struct IdentifyFileRequest {
 struct PartLeader {
   std::uint32_t first_hash = 0;
   NodeId leader;  // zero: not known
-  VORTEX_FIELDS(first_hash, leader)
+  std::uint16_t partition = 0;
+  VORTEX_FIELDS(first_hash, leader, partition)
 };
 struct IdentifyFileResponse {
   Id file;

@@ -9,6 +9,11 @@ std::optional<NodeId> KnownLeaders::leader_of(const Id& partition_key) const {
   return location->leader;
 }
 
+std::optional<NodeId> KnownLeaders::other_leader(dht::PartitionNumber partition) const {
+  const net::PartitionLocation* location = table_.find(partition);
+  return location != nullptr && location->leader != membership_.id() ? location->leader : std::nullopt;
+}
+
 Task<Result<net::CountUsageResponse>> KnownLeaders::ask(NodeId leader, net::CountUsageRequest request,
                                                         Duration timeout) {
   const auto member = membership_.directory().find(leader);

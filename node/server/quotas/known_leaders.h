@@ -14,6 +14,8 @@ class KnownLeaders final : public CountingLeaders {
       : membership_(membership), table_(table) {}
 
   std::optional<NodeId> leader_of(const Id& partition_key) const override;
+  // Nothing if it is this node.
+  std::optional<NodeId> other_leader(dht::PartitionNumber partition) const;
   bool is_self(const NodeId& node) const override { return node == membership_.id(); }
   Task<Result<net::CountUsageResponse>> ask(NodeId leader, net::CountUsageRequest request, Duration timeout) override;
 

@@ -3,6 +3,7 @@
 
 #include "base/bounded_tasks.h"
 #include "base/loop_scheduler.h"
+#include "dht/partition/key_space.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/access/policy_limits.h"
 #include "node/model/protocol/chunk_read_messages.h"
@@ -223,9 +224,12 @@ Task<Result<net::IdentifyFileResponse>> identify_file(Namespace* names, LeaderOf
     if (at->slot->entry.kind != EntryKind::directory) co_return response;
   }
   CO_ASSIGN_OR_RETURN(const auto parts, co_await names->tree().parts().all(response.file, timeout));
+  const auto partitions = static_cast<std::uint32_t>(names->tree().partition_keys().bins().size());
   for (const PartState& state : parts) {
     const auto first_hash = static_cast<std::uint32_t>(std::uint64_t(state.part.prefix) << (32 - state.part.depth));
-    if (state.fork == 0) response.leaders.push_back({first_hash, leader_of(state.partition_key).value_or(NodeId())});
+    const auto partition = static_cast<std::uint16_t>(dht::partition_of(state.partition_key, std::max(partitions, 1u)));
+    if (state.fork == 0)
+      response.leaders.push_back({first_hash, leader_of(state.partition_key).value_or(NodeId()), partition});
   }
   co_return response;
 }

@@ -127,7 +127,11 @@ TEST_CASE("headers with valid checksums but invalid fields are refused") {
   EXPECT(load_changed([](FrameHeader& h) { h.method = 1000; }).ok());
   EXPECT(load_changed([](FrameHeader& h) { h.method = 0xffff; }).ok());
   EXPECT(load_changed([](FrameHeader& h) { h.method = 1000, h.body_length = kFrameBodyMax + 1; }).is(Code::too_large));
-  EXPECT(load_changed([](FrameHeader& h) { h.flags = 2; }).is(Code::bad_message));
+  EXPECT(load_changed([](FrameHeader& h) { h.flags = 4; }).is(Code::bad_message));
+  EXPECT(load_changed([](FrameHeader& h) { h.flags = kFlagPartition; }).ok());
+  EXPECT(load_changed([](FrameHeader& h) {
+           h.kind = Kind::response, h.deadline_ms = 0, h.flags = kFlagPartition;
+         }).is(Code::bad_message));
   EXPECT(load_changed([](FrameHeader& h) { h.payer = 1; }).ok());
   EXPECT(load_changed([](FrameHeader& h) {
            h.kind = Kind::response, h.deadline_ms = 0, h.payer = 1;
