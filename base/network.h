@@ -42,6 +42,8 @@ class Connection {
   // How many of the written bytes the peer has acknowledged; 0 if that is not known. With megabytes in the buffers of
   // the system, a write can wait for minutes although the peer reads all the time.
   virtual std::uint64_t bytes_delivered() const { return 0; }
+  // Whether both ends are in this process, so that nothing else can read or change the bytes.
+  virtual bool is_private() const { return false; }
   // Pending operations return `closed`. May be called twice.
   virtual void close() = 0;
   virtual Address peer() const = 0;

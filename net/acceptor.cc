@@ -88,7 +88,8 @@ class Acceptor {
                           hello_.credential == kPeersCredential && hello_.cluster.is_zero();
     if (!local_.identity || (cluster.is_zero() && !searches))
       return Error(Code::busy, "this node has not joined a cluster yet");
-    if (plain() && local_.transport == Transport::tls) return Error(Code::unauthenticated, "this cluster requires TLS");
+    if (plain() && local_.transport == Transport::tls && !over_.stream.is_private())
+      return Error(Code::unauthenticated, "this cluster requires TLS");
     if (plain() && needs_encryption(hello_.credential_kind))
       return Error(Code::unauthenticated, "joining requires TLS");
     if (!common_version(hello_.version_min, hello_.version_max, local_.version_min, local_.version_max))

@@ -42,7 +42,8 @@ const TlsContext& SecureHandshaker::tls() {
 Task<Result<AuthenticatedConnection>> SecureHandshaker::as_client(std::unique_ptr<Connection> connection,
                                                                   std::optional<NodeId> expected, Purpose purpose) {
   PresentedCredential presented = presented_;
-  bool encrypted = local_.transport == Transport::tls || needs_encryption(presented.credential_kind);
+  bool encrypted =
+      (local_.transport == Transport::tls && !connection->is_private()) || needs_encryption(presented.credential_kind);
   if (!encrypted) {
     CloseUnlessKept guard{connection.get()};
     HelloStream over{*connection};

@@ -20,7 +20,8 @@ struct LocalEndpoint {
   std::optional<Identity> identity;  // required for nodes and joiners
   std::uint64_t boot_epoch = 0;
   Address advertised;
-  // `plain` connects without TLS and accepts both; `tls` requires TLS in both directions. Joining always uses TLS.
+  // `plain` connects without TLS and accepts both; `tls` requires TLS in both directions, except on private
+  // connections. Joining always uses TLS.
   Transport transport = Transport::tls;
   std::uint16_t version_min = kVersionOldest;
   std::uint16_t version_max = kVersion;

@@ -42,6 +42,10 @@ Task<void> Server::accept_loop() {
   }
 }
 
+void Server::adopt(std::unique_ptr<Connection> connection) {
+  if (listener_ && !stopping_) start_handshake(std::move(connection));
+}
+
 void Server::start_handshake(std::unique_ptr<Connection> connection) {
   if (handshakes_.size() >= context_.limits.handshakes && !cancel_handshake()) return;
   HandshakeLimiter::Host& host = limiter_.add(connection->peer().host);

@@ -24,6 +24,8 @@ class Server {
   void name_leaders_with(decltype(NetworkContext::other_leader) find) { context_.other_leader = std::move(find); }
   // Starts accepting.
   Status listen(const Address& at);
+  // Serves a connection as if it had been accepted.
+  void adopt(std::unique_ptr<Connection> connection);
   bool listening() const { return listener_ != nullptr; }
   // With the actual port, if 0 was requested. Only after listen().
   Address local() const { return listener_->local(); }

@@ -399,6 +399,7 @@ Task<Result<std::string>> Node::provide_spare_token(std::string old) {
 Result<std::string> Node::with_current_addresses(const std::string& token) const {
   return readdress_token(*parts_->membership, parts_->env.random(), token);
 }
+void Node::adopt(std::unique_ptr<Connection> connection) { parts_->membership->server().adopt(std::move(connection)); }
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
   return parts_->registry->find_by_id_or_name(std::move(id));
 }

@@ -55,6 +55,8 @@ class Node {
   Task<Result<std::string>> read_credential(std::string name);
   // The address for other nodes, with the actual port.
   Address address() const;
+  // Serves a client in this process as if it had connected to that address.
+  void adopt(std::unique_ptr<Connection> connection);
   // Why the node does not take part in its cluster yet, for administrators; empty if it does.
   const std::string& waits_for() const;
   // Why the other nodes avoid this one; empty if they do not. An impaired node is not ready.

@@ -68,6 +68,7 @@ Gateway::Gateway(Env& env, node::Node& node, GatewayOptions options)
       started_(env.loop()),
       ended_(env.loop()),
       thread_(options_.real),
+      local_(thread_.env(), env.loop(), {options_.node, node.address()}, std::bind_front(&Gateway::hand_to_node, this)),
       lookups_(env.loop()) {}
 
 void Gateway::post_to_node(UniqueFunction<void()> work) { asio::post(env_.loop().context(), std::move(work)); }
@@ -101,6 +102,10 @@ Task<void> Gateway::stop() {
   while (!has_ended_) co_await ended_.wait_uncancellable();
   thread_.join();
   co_await lookups_.stop();
+}
+
+void Gateway::hand_to_node(std::unique_ptr<Connection> connection) {
+  post_to_node([this, connection = std::move(connection)]() mutable { node_.adopt(std::move(connection)); });
 }
 
 node::OwnNode Gateway::own_node(const std::string& key) {
@@ -145,7 +150,7 @@ Task<void> Gateway::follow_clock() {
 }
 
 Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
-  Env& env = corrected_.emplace(thread_.env());
+  Env& env = corrected_.emplace(local_);
   node::SessionOptions cluster;
   cluster.addresses.push_back(options_.node);
   cluster.key.cluster = node_.cluster();

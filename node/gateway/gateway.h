@@ -12,6 +12,7 @@
 #include "node/gateway/http/node_pages.h"
 #include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/trusted_proxies.h"
+#include "node/gateway/local_network.h"
 #include "node/node.h"
 
 namespace vnetfs::node {
@@ -54,6 +55,7 @@ class Gateway {
 
  private:
   Result<std::shared_ptr<const TlsCertificate>> load_certificate() const;
+  void hand_to_node(std::unique_ptr<Connection> connection);
   node::OwnNode own_node(const std::string& key);
   NodeAccounts accounts();
   net::ReportProblems problems_of(const std::string& source);
@@ -80,6 +82,7 @@ class Gateway {
   HttpServer* server_ = nullptr;
   std::optional<CorrectedEnv> corrected_;
   LoopThread thread_;
+  LocalNetworkEnv local_;
   TaskGroup lookups_;
 };
 

@@ -3,8 +3,11 @@
 #include <vector>
 
 #include "base/pending_result.h"
+#include "base/real/loop_thread.h"
+#include "base/real/pipe.h"
 #include "base/real/tcp.h"
 #include "base/task_group.h"
+#include "base/yield.h"
 #include "tests/unit/base/real_world.h"
 
 using namespace vnetfs;
@@ -67,7 +70,73 @@ Task<void> read_once(Connection& from, Code& end) {
   auto got = co_await from.read_some(buffer);
   end = got.ok() ? Code::failed : got.error().code();
 }
+
+Task<int> echo(Stream stream) {
+  ByteVector buffer(70'001);
+  while (true) {
+    const auto got = co_await stream->read_some(buffer);
+    if (!got.ok()) co_return 0;
+    const std::vector<ByteView> pieces(1, ByteView(buffer).first(*got));
+    const Status written = co_await stream->write(pieces);
+    if (!written.ok()) co_return 0;
+  }
+}
+
+Task<void> write_all(Connection& to, ByteView bytes) {
+  const std::vector<ByteView> pieces(1, bytes);
+  EXPECT((co_await to.write(pieces)).ok());
+}
 }  // namespace
+
+TEST_CASE("a pipe carries bytes to another thread and back, also more than it holds") {
+  auto body = [](Env& env) -> Task<void> {
+    LoopThread other{RealOptions()};
+    auto ends = make_pipe(env.loop(), other.env().loop(), any_port("127.0.0.1"));
+    other.start(echo(std::move(ends.second)));
+    for (int round = 0; round < 300; ++round) {
+      ByteVector sent(1 + env.random().below(round % 30 == 0 ? 3'000'000 : 100)), received(sent.size());
+      env.random().fill(sent);
+      TaskGroup writing(env.loop());
+      writing.spawn(write_all(*ends.first, sent));
+      for (MutableBytes rest(received); !rest.empty();) {
+        const auto got = co_await ends.first->read_some(rest);
+        REQUIRE(got.ok());
+        rest = rest.subspan(*got);
+      }
+      co_await writing.join();
+      REQUIRE(received == sent);
+    }
+    ends.first.reset();
+    other.join();
+  };
+  in_real_world(body);
+}
+
+TEST_CASE("closing a pipe ends its reader and its writer, and the peer still reads what was written") {
+  auto body = [](Env& env) -> Task<void> {
+    auto ends = make_pipe(env.loop(), env.loop(), any_port("127.0.0.1"));
+    Code cancelled = Code::internal, reader = Code::internal, writer = Code::internal, peer = Code::internal;
+    TaskGroup first(env.loop()), group(env.loop());
+    first.spawn(read_once(*ends.first, cancelled));
+    co_await yield(env.loop());
+    co_await first.stop();
+    EXPECT(cancelled == Code::cancelled);
+    group.spawn(read_once(*ends.first, reader));
+    group.spawn(write_forever(*ends.first, writer));
+    co_await yield(env.loop());
+    EXPECT_EQ(group.size(), 2);
+    ends.first->close();
+    co_await group.join();
+    EXPECT(reader == Code::closed);
+    EXPECT(writer == Code::closed);
+    ends.first.reset();
+    ByteVector received;
+    co_await read_all(*ends.second, 10'007, received, peer);
+    EXPECT(peer == Code::end_of_stream);
+    EXPECT(received == ByteVector(256 << 10, 'x'));
+  };
+  in_real_world(body);
+}
 
 TEST_CASE("bytes arrive completely and in order, whatever the size of the writes") {
   auto body = [](Env& env) -> Task<void> {
