@@ -142,12 +142,18 @@ Task<Result<net::LookUpFileResponse>> RemoteMetadataClient::look_up(net::LookUpF
   co_return response;
 }
 
-Task<Result<net::FindObjectResponse>> RemoteMetadataClient::find_object(net::FindObjectRequest request,
-                                                                        Duration timeout) {
+Task<Result<net::ObjectState>> RemoteMetadataClient::find_object(net::FindObjectRequest request, OpenedFile& into,
+                                                                 Duration timeout) {
   CO_ASSIGN_OR_RETURN(auto response, co_await call<net::FindObject>(std::move(request), true, timeout));
-  if (response.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*response.inode.manifest));
+  if (response.state > net::ObjectState::deleted) co_return response.state;
+  Entry entry;
+  if (!decode_entry_into(response.entry, entry).ok() || !entry.inode)
+    co_return Error(Code::bad_message, "the response has no valid inode");
+  if (entry.inode->manifest) CO_RETURN_IF_ERROR(chunker::validate(*entry.inode->manifest));
   if (selector_.tokens()) selector_.tokens()->add(response.tokens);
-  co_return response;
+  into.inode = std::move(*entry.inode);
+  into.content = std::move(response.content);
+  co_return response.state;
 }
 
 Task<Result<OpenedFile>> RemoteMetadataClient::open(std::string path, Duration timeout) {

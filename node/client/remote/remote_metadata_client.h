@@ -116,8 +116,8 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<std::vector<Result<Inode>>>> apply_batch(std::vector<FileChange> changes, Duration timeout);
   Task<Result<net::LocateFileResponse>> locate(std::string path, Duration timeout);
 
-  // These two keep the tokens of the response.
-  Task<Result<net::FindObjectResponse>> find_object(net::FindObjectRequest request, Duration timeout);
+  // These two keep the tokens of the response. `into` gets the inode and the content, if there are any.
+  Task<Result<net::ObjectState>> find_object(net::FindObjectRequest request, OpenedFile& into, Duration timeout);
   Task<Result<net::LookUpFileResponse>> look_up(net::LookUpFileRequest request, Duration timeout,
                                                 std::optional<net::Target>* member = nullptr);
 

@@ -25,16 +25,19 @@ std::string path_in(std::string_view directory, std::string_view reserved, std::
   return path;
 }
 
-}  // namespace
-
-std::string natural_directories(std::string_view key) {
+// That of natural_directories().
+std::size_t natural_length(std::string_view key) {
   std::size_t begin = 0;
   for (std::size_t end = key.find('/'); end != std::string_view::npos; end = key.find('/', begin)) {
     if (!is_natural(key.substr(begin, end - begin))) break;
     begin = end + 1;
   }
-  return std::string(key.substr(0, begin));
+  return begin;
 }
+
+}  // namespace
+
+std::string natural_directories(std::string_view key) { return std::string(key.substr(0, natural_length(key))); }
 
 std::vector<std::string> natural_prefixes(std::string_view key) {
   const std::string longest = natural_directories(key);
@@ -45,15 +48,16 @@ std::vector<std::string> natural_prefixes(std::string_view key) {
 }
 
 std::string snapshots_prefix(std::string_view key) {
+  if (key.find(node::kSnapshotsName) == key.npos) return std::string();
   const std::string prefix = natural_directories(key).append(node::kSnapshotsName).append("/");
   return key.starts_with(prefix) ? prefix : std::string();
 }
 
 Result<std::string> path_of_bucket(const std::string& bucket) {
-  RETURN_IF_ERROR(node::check_name(bucket.substr(bucket.rfind('/') + 1)));
-  if (!node::is_bucket_path("/" + bucket))
-    return Error(Code::invalid_path, "the directory of the tenants is no bucket");
-  return "/" + bucket;
+  RETURN_IF_ERROR(node::check_name(std::string_view(bucket).substr(bucket.rfind('/') + 1)));
+  std::string path = "/" + bucket;
+  if (!node::is_bucket_path(path)) return Error(Code::invalid_path, "the directory of the tenants is no bucket");
+  return path;
 }
 
 std::string bucket_named(std::string_view name, std::string_view tenant) {
@@ -87,6 +91,16 @@ Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
   paths.versions = path_in(directory, kVersionsDirectory, escaped);
   if (paths.versions.size() + kVersionNameReserve > kPathMax) return Error(Code::too_large, "the key is too long");
   return paths;
+}
+
+Result<std::string> first_path_of(const std::string& bucket, const std::string& key) {
+  if (key.size() <= kKeyMax && is_natural(std::string_view(key).substr(natural_length(key)))) {
+    ASSIGN_OR_RETURN(std::string path, path_of_bucket(bucket));
+    path.reserve(path.size() + 1 + key.size());
+    return std::move(path.append(1, '/').append(key));
+  }
+  ASSIGN_OR_RETURN(KeyPaths paths, paths_of(bucket, key));
+  return std::move(paths.natural.empty() ? paths.escaped : paths.natural);
 }
 
 std::string uploads_of(const std::string& bucket, std::string_view prefix) {

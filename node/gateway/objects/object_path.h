@@ -30,6 +30,8 @@ struct KeyPaths {
 };
 // `too_large` if the key is too long for a path, `invalid_path` if there cannot be such a bucket.
 Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key);
+// The natural path if there is one, otherwise the escaped one. Fails like paths_of(), and is faster.
+Result<std::string> first_path_of(const std::string& bucket, const std::string& key);
 // The path of a bucket, whether or not it exists. Fails if there cannot be such a bucket.
 Result<std::string> path_of_bucket(const std::string& bucket);
 // Holds the parts of unfinished uploads. `prefix`: the natural directories of their keys up to it; may be empty.

@@ -72,10 +72,9 @@ node::ActionSet without_version(node::ActionSet action) {
 }
 
 bool rules_cover(const node::Rights& rights, const Act& act) {
-  std::string path = "/" + act.bucket;
-  if (const auto paths = paths_of(act.bucket, act.key); paths.ok())
-    path = paths->natural.empty() ? paths->escaped : paths->natural;
-  return act.action != 0 && node::allow_each(rights, node::permissions_for(act.action), path);
+  Result<std::string> path = first_path_of(act.bucket, act.key);
+  if (!path.ok()) path = "/" + act.bucket;
+  return act.action != 0 && node::allow_each(rights, node::permissions_for(act.action), *path);
 }
 
 }  // namespace

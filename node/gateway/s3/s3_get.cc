@@ -67,25 +67,30 @@ Task<Result<std::optional<ObjectFile>>> find_directory_object(S3Request& request
 }
 
 // The current version, which can be a directory.
-Task<Reply> find_current(S3Request& request, const KeyPaths& paths, bool with_content, node::OpenedFile& into) {
+Task<Reply> find_current(S3Request& request, const NamedObject& name, bool with_content, node::OpenedFile& into) {
   using State = net::ObjectState;
-  const std::string& path = paths.natural.empty() ? paths.escaped : paths.natural;
-  net::FindObjectRequest asked{.path = path, .content = with_content};
+  Result<std::string> path = first_path_of(name.bucket, name.key);
+  if (!path.ok()) co_return refuse(s3::kNoSuchKey);
+  into.path = std::move(*path);
+  net::FindObjectRequest asked{.path = into.path, .content = with_content};
   asked.marker = request.settings->versioning != Versioning::off && !request.anonymous;
-  CO_ASSIGN_OR_EXPLAIN(auto found, co_await request.client.files.find_object(std::move(asked), request.client.timeout),
+  CO_ASSIGN_OR_EXPLAIN(const State state,
+                       co_await request.client.files.find_object(std::move(asked), into, request.client.timeout),
                        s3::kNoSuchKey);
-  if (found.state == State::at_path || found.state == State::escaped) {
-    into = {std::move(found.inode), std::move(found.content), found.state == State::escaped ? paths.escaped : path};
+  if (state == State::at_path) co_return Reply();
+  const KeyPaths paths = paths_of(name.bucket, name.key).value();
+  if (state == State::escaped) {
+    into.path = paths.escaped;
     co_return Reply();
   }
   // The difference matters to clients that create missing buckets.
-  if (found.state == State::no_bucket) co_return refuse(s3::kNoSuchBucket);
+  if (state == State::no_bucket) co_return refuse(s3::kNoSuchBucket);
   CO_ASSIGN_OR_EXPLAIN(auto directory, co_await find_directory_object(request, paths), s3::kNoSuchKey);
   if (directory) {
     into = {.inode = std::move(directory->inode), .path = paths.directory};
     co_return Reply();
   }
-  if (found.state == State::deleted) co_return refuse_marker(s3::kNoSuchKey, found.inode);
+  if (state == State::deleted) co_return refuse_marker(s3::kNoSuchKey, into.inode);
   Reply reply = refuse(s3::kNoSuchKey);
   reply.head.add("x-amz-delete-marker", "false");
   co_return reply;
@@ -103,20 +108,13 @@ Task<Reply> find_named_version(S3Request& request, const KeyPaths& paths, const 
   co_return refuse(bucket.is(Code::not_found) ? s3::kNoSuchBucket : s3::kNoSuchVersion);
 }
 
-Task<Reply> open_file_of(S3Request& request, const NamedObject& name, node::OpenedFile& into) {
-  const auto paths = paths_of(name.bucket, name.key);
-  if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
-  if (!name.version && !may_be_in_snapshot(request, name)) {
-    CO_RETURN_IF_REFUSED(co_await find_current(request, *paths, true, into));
-    into.inode.type = node::FileType::regular;
-    co_return Reply();
-  }
+// For a version, or a file in a snapshot.
+Task<Reply> open_found(S3Request& request, const NamedObject& name, node::OpenedFile& into) {
   for (ConflictLoop loop(request.client.env);;) {
     ObjectFile found;
     CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
     if (found.inode.type == node::FileType::directory) {
       into.inode = std::move(found.inode);
-      into.inode.type = node::FileType::regular;
       co_return Reply();
     }
     auto file = co_await request.client.files.open(found.path, request.client.timeout);
@@ -195,7 +193,7 @@ Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into) 
     CO_RETURN_IF_REFUSED(co_await find_named_version(request, *paths, *name.version, file));
   } else if (!file) {
     node::OpenedFile current;
-    CO_RETURN_IF_REFUSED(co_await find_current(request, *paths, false, current));
+    CO_RETURN_IF_REFUSED(co_await find_current(request, name, false, current));
     file.emplace(std::move(current.path), std::move(current.inode));
   }
   into = std::move(*file);
@@ -228,15 +226,21 @@ void describe_stored(const S3Request& request, const ObjectTarget& target, const
 }
 
 Task<Reply> open_named(S3Request& request, NamedObject name, node::OpenedFile& into) {
-  if (request.head.method == "HEAD") {
-    ObjectFile found;
-    CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
-    into.inode = std::move(found.inode);
+  const bool is_current = !name.version && !may_be_in_snapshot(request, name);
+  for (bool with_content = request.head.method != "HEAD";; with_content = true) {
+    if (is_current) {
+      CO_RETURN_IF_REFUSED(co_await find_current(request, name, with_content, into));
+    } else if (with_content) {
+      CO_RETURN_IF_REFUSED(co_await open_found(request, name, into));
+    } else {
+      ObjectFile found;
+      CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
+      into.inode = std::move(found.inode);
+    }
     into.inode.type = node::FileType::regular;
-    if (!SyncMetadata::is_wanted(request.head, into.inode)) co_return Reply();
+    CO_RETURN_IF_REFUSED(request.authorization.check_object(name.bucket, name.key, into.inode));
+    if (with_content || !SyncMetadata::is_wanted(request.head, into.inode)) co_return Reply();
   }
-  CO_RETURN_IF_REFUSED(co_await open_file_of(request, name, into));
-  co_return request.authorization.check_object(name.bucket, name.key, into.inode);
 }
 
 Task<Reply> get_object(S3Request& request) {

@@ -36,10 +36,10 @@ enum class ObjectState : std::uint8_t { at_path, escaped, deleted, no_object, no
 constexpr ObjectState max_enum_value(ObjectState) { return ObjectState::no_bucket; }
 struct FindObjectResponse {
   ObjectState state = ObjectState::at_path;
-  node::Inode inode;  // of the file or the delete marker
+  ByteVector entry;  // an encoded Entry with the inode of the file or the delete marker; empty if there is none
   std::optional<ByteVector> content;
   ChunkTokens tokens;
-  VORTEX_FIELDS(state, inode, content, tokens)
+  VORTEX_FIELDS(state, entry, content, tokens)
 };
 
 struct ListFilesRequest {

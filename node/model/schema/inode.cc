@@ -47,14 +47,17 @@ Inode to_inode(DirectoryHeader header) {
   return inode;
 }
 
+Status decode_entry_into(ByteView bytes, Entry& entry) {
+  RETURN_IF_ERROR(decode_record_into(bytes, entry));
+  const bool is_whole = entry.inode.has_value() == (entry.kind == EntryKind::inode) &&
+                        (entry.kind == EntryKind::directory) == (entry.type == FileType::directory) &&
+                        (!entry.inode || (entry.inode->id == entry.id && entry.inode->type == entry.type));
+  return is_whole ? Status() : Error(Code::damaged, "a directory entry is inconsistent");
+}
+
 Result<Entry> decode_entry(ByteView bytes) {
-  auto is_whole = [](const Entry& entry) {
-    return entry.inode.has_value() == (entry.kind == EntryKind::inode) &&
-           (entry.kind == EntryKind::directory) == (entry.type == FileType::directory) &&
-           (!entry.inode || (entry.inode->id == entry.id && entry.inode->type == entry.type));
-  };
-  Result<Entry> entry = decode_record<Entry>(bytes);
-  if (entry.ok() && !is_whole(*entry)) entry = Error(Code::damaged, "a directory entry is inconsistent");
+  Result<Entry> entry(std::in_place);
+  if (Status decoded = decode_entry_into(bytes, *entry); !decoded.ok()) entry = std::move(decoded).error();
   return entry;
 }
 

@@ -120,6 +120,8 @@ Entry entry_with(Inode inode);
 Entry entry_of(EntryKind kind, const Id& id, FileType type);
 // Decodes an entry and checks that its fields are consistent.
 Result<Entry> decode_entry(ByteView bytes);
+// The same into an empty entry, which saves moving it.
+Status decode_entry_into(ByteView bytes, Entry& entry);
 
 // Exists as long as the directory. Its id is the directory's inode id.
 struct DirectoryHeader {

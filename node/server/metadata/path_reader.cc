@@ -39,7 +39,9 @@ class PathWalk {
  public:
   // `confirmed`: a version of the first directory's header that is known to have the name in the root, or 0.
   PathWalk(const dht::Partition& state, std::uint32_t partitions, dht::Version confirmed)
-      : state_(state), partitions_(partitions), confirmed_(confirmed) {}
+      : state_(state), partitions_(partitions), confirmed_(confirmed) {
+    key_.name.reserve(1 + kNameMax);
+  }
 
   net::ReadPathResponse read(const net::ReadPathRequest& request) {
     net::ReadPathResponse response;
@@ -48,60 +50,103 @@ class PathWalk {
       response.in_root = has_name_in_root(directory, request.name_in_root);
       if (!response.in_root) return response;
     }
+    // The caller may add the step in the root.
+    response.steps.reserve(std::min(request.names.size(), kPathStepsMax) + 1);
     for (const std::string& name : request.names) {
-      std::optional<PathStep> step = read_step(directory, name);
-      if (step) response.steps.push_back(std::move(*step));
-      if (!step || response.steps.size() == kPathStepsMax) break;
-      const std::optional<Entry>& entry = response.steps.back().entry;
-      if (!entry || entry->kind != EntryKind::directory) break;
-      directory = entry->id;
-      if (dht::partition_of(directory, partitions_) != state_.number()) break;
-      const CachedRead part = get(key_of(directory, RecordKind::part));
+      PathStep& step = response.steps.emplace_back();
+      if (!read_step(directory, name, step)) {
+        response.steps.pop_back();
+        break;
+      }
+      if (response.steps.size() == kPathStepsMax || !step.entry || step.entry->kind != EntryKind::directory) break;
+      directory = step.entry->id;
+      if (!holds(directory)) break;
+      const CachedRead part = get(directory, RecordKind::part);
       const dht::PackedRecord* header = certain(part);
       if (header == nullptr) continue;
       const auto decoded = decode_record<PartHeader>(header->value());
-      if (decoded.ok() && decoded->plain) response.steps.back().part_version = header->version();
+      if (decoded.ok() && decoded->plain) step.part_version = header->version();
     }
     return response;
   }
-  // The first record that it has needed from the disk.
-  const std::optional<dht::Key>& missed() const { return missed_; }
 
- private:
-  CachedRead get(dht::Key key) {
-    CachedRead read = state_.get_cached(key);
-    if (!read && !missed_) missed_ = std::move(key);
-    return read;
+  // `path`: names below the directory, without a slash in front.
+  std::optional<CachedFile> read_file(Id directory, std::string_view path, bool content) {
+    PathStep step;
+    for (std::size_t end = 0; end != path.npos; path.remove_prefix(end + 1)) {
+      end = path.find('/');
+      const std::string_view name = path.substr(0, end);
+      if (!check_name(name).ok() || !holds(directory) || !read_step(directory, name, step) || !step.entry) break;
+      if (end == path.npos) return take_file(directory, *step.entry, content);
+      if (step.entry->kind != EntryKind::directory) break;
+      directory = step.entry->id;
+    }
+    return std::nullopt;
   }
 
   // Whatever moves or removes a directory changes its header in the same transaction as its entry.
   bool has_name_in_root(const Id& directory, const std::string& name) {
-    const CachedRead read = get(key_of(directory, RecordKind::header));
+    const CachedRead read = get(directory, RecordKind::header);
     if (!read || read->writer || !read->record) return false;
     if (read->record->version() == confirmed_) return true;
-    if (!read->record->in_file()) return is_header_in_root(*read->record, name);
-    missed_ = key_of(directory, RecordKind::header);
-    return false;
+    if (read->record->in_file()) missed_ = key_;
+    if (read->record->in_file() || !is_header_in_root(*read->record, name)) return false;
+    confirmed_ = read->record->version();
+    return true;
   }
 
-  std::optional<PathStep> read_step(const Id& directory, const std::string& name) {
+  dht::Version confirmed() const { return confirmed_; }
+  // The first record that it has needed from the disk.
+  const std::optional<dht::Key>& missed() const { return missed_; }
+
+ private:
+  bool holds(const Id& directory) const { return dht::partition_of(directory, partitions_) == state_.number(); }
+
+  CachedRead get(const Id& partition_key, RecordKind kind, ByteView name = ByteView()) {
+    key_.partition_key = partition_key;
+    key_.name.assign(1, static_cast<std::uint8_t>(kind));
+    key_.name.insert(key_.name.end(), name.begin(), name.end());
+    CachedRead read = state_.get_cached(key_);
+    if (!read && !missed_) missed_ = key_;
+    return read;
+  }
+
+  // False if the answer is not certain.
+  bool read_step(const Id& directory, std::string_view name, PathStep& step) {
+    step.entry.reset();
     // A directory that was split has no header here: its entries may be elsewhere.
-    if (!certain(get(key_of(directory, RecordKind::part)))) return std::nullopt;
-    const CachedRead found = get(entry_key(directory, name));
+    if (!certain(get(directory, RecordKind::part))) return false;
+    entry_ = get(directory, RecordKind::entry, as_bytes(name));
     // A client may have the entry in its buffer.
-    if (certainly_absent(found) && certainly_absent(get(key_of(directory, RecordKind::write_lease)))) return PathStep();
-    const dht::PackedRecord* record = certain(found);
-    if (!record) return std::nullopt;
-    Result<Entry> entry = decode_entry(record->value());
-    if (!entry.ok()) return std::nullopt;
+    if (certainly_absent(entry_) && certainly_absent(get(directory, RecordKind::write_lease))) return true;
+    const dht::PackedRecord* record = certain(entry_);
+    if (!record || !decode_entry_into(record->value(), step.entry.emplace()).ok()) return false;
+    step.version = record->version();
     // A client may have removed it.
-    if (entry->inode && !certainly_absent(get(key_of(directory, RecordKind::exclusive_lease)))) return std::nullopt;
-    return PathStep{.version = record->version(), .entry = std::move(*entry)};
+    return !step.entry->inode || certainly_absent(get(directory, RecordKind::exclusive_lease));
+  }
+
+  std::optional<CachedFile> take_file(const Id& directory, const Entry& entry, bool content) {
+    if (!entry.inode || entry.type != FileType::regular || entry.inode->lease || entry.inode->patched)
+      return std::nullopt;
+    CachedFile file{.entry = to_vector(entry_->record->value()), .has_chunks = entry.inode->manifest.has_value()};
+    if (!content || file.has_chunks) return file;
+    file.content.emplace();
+    if (entry.inode->size == 0) return file;
+    const CachedRead read = get(directory, RecordKind::content, entry.id.bytes);
+    const dht::PackedRecord* record = certain(read);
+    SmallContent small;
+    if (!record || !decode_record_into(record->value(), small).ok() || small.etag != entry.inode->etag)
+      return std::nullopt;
+    file.content = std::move(small.bytes);
+    return file;
   }
 
   const dht::Partition& state_;
   const std::uint32_t partitions_;
-  const dht::Version confirmed_;
+  dht::Version confirmed_;
+  dht::Key key_;      // that was read last
+  CachedRead entry_;  // the same of entries
   std::optional<dht::Key> missed_;
 };
 
@@ -142,21 +187,37 @@ bool PathReader::seems_to_exist(const dht::Key& key) {
   return !read || read->record;
 }
 
+dht::Version PathReader::confirmed_version(const std::string& name, const Id& directory) const {
+  const TopDirectory* confirmed = confirmed_headers_.find(name);
+  return confirmed && confirmed->directory == directory ? confirmed->version : 0;
+}
+
+std::optional<CachedFile> PathReader::read_cached(std::string_view path, bool content) {
+  const std::size_t slash = path.find('/', 1);
+  if (!path.starts_with('/') || slash == path.npos || path.size() > kPathMax) return std::nullopt;
+  const std::string top(path.substr(1, slash - 1));
+  const TopDirectory* header = confirmed_headers_.find(top);
+  const dht::Partition* state = header ? leads(header->directory) : nullptr;
+  if (!state) return std::nullopt;
+  PathWalk walk(*state, table_.partitions(), header->version);
+  if (!walk.has_name_in_root(header->directory, top)) return std::nullopt;
+  return walk.read_file(header->directory, path.substr(slash + 1), content);
+}
+
 // What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
 // would begin at the root.
 Task<Result<net::ReadPathResponse>> PathReader::read(net::ReadPathRequest request) {
   for (std::size_t reads = 0;; ++reads) {
     const dht::Partition* state = leads(request.directory);
     if (!state) co_return net::ReadPathResponse();
-    const ConfirmedHeader* confirmed = confirmed_headers_.find(request.name_in_root);
-    PathWalk walk(*state, table_.partitions(),
-                  confirmed && confirmed->directory == request.directory ? confirmed->version : 0);
+    PathWalk walk(*state, table_.partitions(), confirmed_version(request.name_in_root, request.directory));
     net::ReadPathResponse response = walk.read(request);
+    if (response.in_root) confirmed_headers_[request.name_in_root] = {request.directory, walk.confirmed()};
     if (!walk.missed() || reads == kDiskReadsMax) co_return response;
     CO_ASSIGN_OR_RETURN(const auto record, co_await dht::read_record(state->records().view(), *walk.missed()));
     if (request.name_in_root.empty() || response.in_root) continue;
     if (!record || !is_header_in_root(*record, request.name_in_root)) co_return response;
-    confirmed_headers_.put(request.name_in_root, ConfirmedHeader{request.directory, record->version()});
+    confirmed_headers_.put(request.name_in_root, TopDirectory{request.directory, record->version()});
   }
 }
 
@@ -178,21 +239,22 @@ Task<net::ReadPathResponse> PathReader::ask_leader(net::ReadPathRequest request,
 Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names, Duration timeout) {
   const std::string top = directory == kRootDirectory && names.size() > 1 ? names.front() : std::string();
   net::ReadPathRequest request{directory, std::move(names)};
-  std::optional<PathStep> remembered;
-  if (const PathStep* known = top_directories_.find(top)) {
+  std::optional<TopDirectory> remembered;
+  if (const TopDirectory* known = top_directories_.find(top)) {
     remembered = *known;
-    request.directory = known->entry->id;
+    request.directory = known->directory;
     request.name_in_root = top;
     request.names.erase(request.names.begin());
   }
   net::ReadPathResponse response = co_await ask_leader(std::move(request), timeout);
   std::vector<PathStep>& steps = response.steps;
   if (remembered && response.in_root) {
-    steps.insert(steps.begin(), std::move(*remembered));
+    steps.insert(steps.begin(), PathStep{.version = remembered->version});
+    steps.front().entry = entry_of(EntryKind::directory, remembered->directory, FileType::directory);
   } else if (remembered) {
     top_directories_.erase(top);
   } else if (!top.empty() && !steps.empty() && steps[0].entry && steps[0].entry->kind == EntryKind::directory) {
-    top_directories_.put(top, PathStep{.version = steps[0].version, .entry = steps[0].entry});
+    top_directories_.put(top, TopDirectory{steps[0].entry->id, steps[0].version});
   }
   co_return std::move(steps);
 }

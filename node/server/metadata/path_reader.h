@@ -20,6 +20,7 @@ class PathReader final : public PathSource {
              const dht::PartitionTable& table, dht::AddressOf address_of);
 
   Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) override;
+  std::optional<CachedFile> read_cached(std::string_view path, bool content) override;
   Task<std::vector<ObjectPage>> walk_objects(std::vector<PartQuery> parts, Duration timeout) override;
   bool seems_to_exist(const dht::Key& key) override;
 
@@ -29,6 +30,8 @@ class PathReader final : public PathSource {
   // The steps that this node can answer as the leader of the directory's partition.
   Task<Result<net::ReadPathResponse>> read(net::ReadPathRequest request);
   const dht::Partition* leads(const Id& directory);
+  // The version of the header that is known to have this name in the root, or 0.
+  dht::Version confirmed_version(const std::string& name, const Id& directory) const;
 
   // The parts of one leader, and where their pages belong.
   struct LeaderWalk {
@@ -45,14 +48,15 @@ class PathReader final : public PathSource {
   const dht::PartitionTable& table_;
   const dht::AddressOf address_of_;
   static constexpr std::size_t kTopDirectoriesMax = 4096;
-  LruCache<std::string, PathStep> top_directories_{kTopDirectoriesMax};  // by their names in the root; may be outdated
-  // A large header, as that of a bucket with documents, is in no cache. So the leader remembers which version of it
-  // had the name.
-  struct ConfirmedHeader {
+  struct TopDirectory {
     Id directory;
     dht::Version version = 0;
   };
-  LruCache<std::string, ConfirmedHeader> confirmed_headers_{kTopDirectoriesMax};  // by the names in the root
+  // By their names in the root, with the versions of the entries; may be outdated.
+  LruCache<std::string, TopDirectory> top_directories_{kTopDirectoriesMax};
+  // A large header, as that of a bucket with documents, is in no cache, and any other one would have to be decoded. So
+  // the leader remembers which version of it had the name.
+  LruCache<std::string, TopDirectory> confirmed_headers_{kTopDirectoriesMax};  // by the names in the root
 };
 
 }  // namespace vnetfs::node

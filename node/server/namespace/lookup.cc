@@ -23,11 +23,14 @@ Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::strin
   std::vector<Slot> slots;
   if (names.size() > 1 && options_.paths != nullptr && !parts_.is_split(directory)) {
     std::vector<PathStep> steps = co_await options_.paths->read_path(directory, names, timeout);
+    slots.reserve(steps.size());
     Id at = directory;
     for (std::size_t i = 0; i < std::min(steps.size(), names.size()); ++i) {
-      Entry entry = std::move(steps[i].entry).value_or(Entry());
-      const Id next = entry.id;
-      slots.push_back({parts_.locate(at, names[i]), steps[i].version, std::move(entry)});
+      Slot& slot = slots.emplace_back();
+      slot.location = parts_.locate(at, names[i]);
+      slot.version = steps[i].version;
+      if (steps[i].entry) slot.entry = std::move(*steps[i].entry);
+      const Id next = slot.entry.id;
       if (steps[i].part_version != 0)
         parts_.note_parent(next, FoundDirectory(next, at, names[i]), steps[i].part_version);
       at = next;

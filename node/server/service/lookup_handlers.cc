@@ -78,14 +78,14 @@ Task<Result<net::FindObjectResponse>> describe_missing(FileService& service, Cal
   auto latest = co_await service.list_details(caller, versions_directory_of(object), std::string(), 1, timeout);
   if (!latest.ok() || latest->entries.empty() || !is_delete_marker(latest->entries.front().inode)) co_return response;
   response.state = net::ObjectState::deleted;
-  response.inode = std::move(latest->entries.front().inode);
+  response.entry = encode_record(entry_with(std::move(latest->entries.front().inode)));
   co_return response;
 }
 
 // Files move from the natural path to the escaped one, and never back; so they are looked for in this order.
-Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::RequestContext context,
-                                                  net::FindObjectRequest request) {
-  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
+Task<Result<net::FindObjectResponse>> search_object(FileService& service, const net::RequestContext& context,
+                                                    const net::FindObjectRequest& request,
+                                                    CopyThrottle::ClientRequest& timed) {
   auto left = [&] { return time_left(service.env(), context); };
   net::FindObjectResponse response;
   auto file =
@@ -103,8 +103,33 @@ Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::Req
   }
   CO_RETURN_IF_ERROR(file);
   if (request.content) response.tokens = prepare_reading(service, *file, *context.peer, timed);
-  response.inode = std::move(file->inode);
+  response.entry = encode_record(entry_with(std::move(file->inode)));
   response.content = std::move(file->content);
+  co_return response;
+}
+
+std::optional<CachedFile> find_cached(FileService& service, const net::PeerInfo& client,
+                                      const net::FindObjectRequest& request) {
+  PathSource* paths = service.names().tree().options().paths;
+  const auto* rights = dynamic_cast<const Rights*>(client.rights.get());
+  if (!paths || !rights || service.may_be_snapshot(request.path)) return std::nullopt;
+  // A path that is not normalized may pass this check, but is not found.
+  if (!rights->allow(Permission::read, request.path)) return std::nullopt;
+  return paths->read_cached(request.path, request.content);
+}
+
+// Most requests reach the leader, which has the file in memory. They need neither a path resolution nor a transaction.
+Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::RequestContext context,
+                                                  net::FindObjectRequest request) {
+  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
+  std::optional<CachedFile> cached = find_cached(service, *context.peer, request);
+  if (!cached) co_return co_await search_object(service, context, request, timed);
+  net::FindObjectResponse response{.entry = std::move(cached->entry), .content = std::move(cached->content)};
+  if (response.content) timed.sent(response.content->size());
+  if (request.content && cached->has_chunks) {
+    CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(response.entry));
+    response.tokens = prepare_reading(service, {.inode = std::move(*entry.inode)}, *context.peer, timed);
+  }
   co_return response;
 }
 
