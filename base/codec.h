@@ -154,7 +154,7 @@ class Decoder {
       value.visit_fields(*this);
     }
   }
-  void get(std::string& text) { text = std::string(as_text(take_sized())); }
+  void get(std::string& text) { text.assign(as_text(take_sized())); }
   void get(ByteVector& bytes) { bytes = to_vector(take_sized()); }
   void get(Id& id) { get(id.bytes); }
   template <std::size_t N>

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "dht/raft/types.h"
@@ -39,12 +40,15 @@ struct Configuration {
   template <class Value, class Of>
   Value reached(Value none, const Of& of) const {
     auto reached_by = [&](const std::vector<Replica>& half) -> Value {
-      if (half.empty()) return none;
-      std::vector<Value> values;
-      values.reserve(half.size());
-      for (const Replica& replica : half) values.push_back(of(replica));
-      std::sort(values.begin(), values.end(), std::greater<Value>());
-      return values[half.size() / 2];
+      // Groups are small, so comparing all pairs is cheaper than a list to sort.
+      std::optional<Value> greatest;
+      for (const Replica& replica : half) {
+        const Value value = of(replica);
+        auto has_reached = [&](const Replica& other) { return &other == &replica || !(Value(of(other)) < value); };
+        if ((!greatest || *greatest < value) && 2 * std::ranges::count_if(half, has_reached) > std::ssize(half))
+          greatest = value;
+      }
+      return greatest.value_or(none);
     };
     return joint() ? std::min(reached_by(voters), reached_by(outgoing)) : reached_by(voters);
   }

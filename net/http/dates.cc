@@ -28,27 +28,57 @@ std::optional<std::int64_t> parsed(std::string_view text, const char* format) {
   return ::timegm(&parts);
 }
 
+// Most requests have several dates, and listings one for each key. strftime() is too slow for that.
+struct CivilTime {
+  explicit CivilTime(std::int64_t ns)
+      : time(std::chrono::floor<std::chrono::milliseconds>(std::chrono::sys_days() + std::chrono::nanoseconds(ns))),
+        day(std::chrono::floor<std::chrono::days>(time)) {}
+
+  const std::chrono::sys_time<std::chrono::milliseconds> time;
+  const std::chrono::sys_days day;
+  const std::chrono::year_month_day date{day};
+  const std::chrono::hh_mm_ss<std::chrono::milliseconds> of_day{time - day};
+};
+
+// Overwrites the zeros before `end`.
+void write_before(char* end, std::int64_t number) {
+  for (auto rest = static_cast<unsigned>(number); rest > 0; rest /= 10) *--end = static_cast<char>('0' + rest % 10);
+}
+
+void write_time_of_day(char* at, const CivilTime& time) {
+  write_before(at + 2, time.of_day.hours().count());
+  write_before(at + 5, time.of_day.minutes().count());
+  write_before(at + 8, time.of_day.seconds().count());
+}
+
 }  // namespace
 
-std::string http_date(std::int64_t ns) { return formatted(ns, "%a, %d %b %Y %H:%M:%S GMT"); }
+std::string http_date(std::int64_t ns) {
+  constexpr std::string_view kDays = "SunMonTueWedThuFriSat", kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+  const CivilTime time(ns);
+  std::string text = "Day, 00 Mon 0000 00:00:00 GMT";
+  kDays.copy(&text[0], 3, 3 * std::chrono::weekday(time.day).c_encoding());
+  write_before(&text[7], unsigned(time.date.day()));
+  kMonths.copy(&text[8], 3, 3 * (unsigned(time.date.month()) - 1));
+  write_before(&text[16], int(time.date.year()));
+  write_time_of_day(&text[17], time);
+  return text;
+}
 
-// Listings have one for each key, for which strftime() is too slow.
+void append_iso_date(std::int64_t ns, std::string& to) {
+  const CivilTime time(ns);
+  const std::size_t begin = to.size();
+  char* text = &to.append("0000-00-00T00:00:00.000Z")[begin];
+  write_before(text + 4, int(time.date.year()));
+  write_before(text + 7, unsigned(time.date.month()));
+  write_before(text + 10, unsigned(time.date.day()));
+  write_time_of_day(text + 11, time);
+  write_before(text + 23, time.of_day.subseconds().count());
+}
+
 std::string iso_date(std::int64_t ns) {
-  using std::chrono::days, std::chrono::floor;
-  const auto time = floor<std::chrono::milliseconds>(std::chrono::sys_days() + std::chrono::nanoseconds(ns));
-  const std::chrono::year_month_day date(floor<days>(time));
-  const std::chrono::hh_mm_ss of_day(time - floor<days>(time));
-  std::string text = "0000-00-00T00:00:00.000Z";
-  auto write_before = [&text](std::size_t end, std::int64_t number) {
-    for (; number > 0; number /= 10) text[--end] = static_cast<char>('0' + number % 10);
-  };
-  write_before(4, int(date.year()));
-  write_before(7, unsigned(date.month()));
-  write_before(10, unsigned(date.day()));
-  write_before(13, of_day.hours().count());
-  write_before(16, of_day.minutes().count());
-  write_before(19, of_day.seconds().count());
-  write_before(23, of_day.subseconds().count());
+  std::string text;
+  append_iso_date(ns, text);
   return text;
 }
 

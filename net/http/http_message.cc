@@ -26,7 +26,10 @@ std::string HttpRequest::parameter_text(std::string_view name) const {
   return value ? *value : std::string();
 }
 
-void HttpResponse::add(std::string name, std::string value) { headers.push_back({std::move(name), std::move(value)}); }
+void HttpResponse::add(std::string name, std::string value) {
+  headers.reserve(kUsualHeaders);
+  headers.push_back({std::move(name), std::move(value)});
+}
 
 std::string lower_case(std::string_view text) {
   std::string lower(text);

@@ -15,6 +15,9 @@ struct HttpField {
 };
 using HttpFields = std::vector<HttpField>;
 
+// Room for so many is reserved at once.
+inline constexpr std::size_t kUsualHeaders = 12;
+
 struct HttpRequest {
   std::string method;
   std::string target;

@@ -37,13 +37,14 @@ class HttpParser::Parser final : public beast_http::basic_parser<true> {
  private:
   void on_request_impl(beast_http::verb, BeastText method, BeastText target, int number, BeastError&) override {
     version = number;
+    request.headers.reserve(http::kUsualHeaders);
     request.method = text_of(method);
     request.target = text_of(target);
   }
   void on_response_impl(int, BeastText, int, BeastError&) override {}
   void on_field_impl(beast_http::field, BeastText name, BeastText value, BeastError&) override {
     if (is_header_done()) return;  // a trailer
-    request.headers.push_back({lower_case(text_of(name)), text_of(value)});
+    request.headers.push_back({lower_case(std::string_view(name.data(), name.size())), text_of(value)});
   }
   void on_header_impl(BeastError&) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>&, BeastError&) override {}

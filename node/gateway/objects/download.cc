@@ -225,6 +225,7 @@ Task<Status> send_body(BodyWriter& body, node::ClientParts& client, const node::
 }  // namespace
 
 unsigned failed_condition(const HttpRequest& request, const node::Inode& file, const std::string& prefix) {
+  if (!request.has_header_with(prefix + "if-")) return 0;
   const std::string etag = etag_of(file);
   const std::string_view match = request.header(prefix + "if-match");
   const std::string_view none_match = request.header(prefix + "if-none-match");

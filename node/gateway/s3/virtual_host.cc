@@ -11,11 +11,12 @@ bool has_any_parameter(const HttpRequest& request, std::initializer_list<const c
 }  // namespace
 
 std::string bucket_of_host(const HttpRequest& request, const std::string& domain) {
+  if (domain.empty()) return std::string();
   std::string host = lower_case(request.header("host"));
   host.resize(std::min(host.find(':'), host.size()));
   if (host.ends_with('.')) host.pop_back();
   const std::string ending = "." + lower_case(domain);
-  if (domain.empty() || !host.ends_with(ending)) return std::string();
+  if (!host.ends_with(ending)) return std::string();
   return host.substr(0, host.size() - ending.size());
 }
 

@@ -12,6 +12,7 @@ namespace vnetfs::node {
 template <class T>
 ByteVector encode_record(const T& record) {
   ByteVector out;
+  out.reserve(sizeof(T) / 2 + 1);
   out.push_back(T::kFormat);
   Encoder encoder(out);
   encoder.put(record);
