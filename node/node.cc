@@ -76,7 +76,9 @@ Task<Status> Node::Parts::open() {
   });
   clock = std::make_unique<ClusterClock>(env, dispatcher, *membership, ClockLeaps(env, path("clock"), cipher.get()));
   co_await clock->load();
+  settings_watch = std::make_unique<SettingsWatch>(env, metadata->records());
   TreeOptions tree;
+  tree.settings = settings_watch.get();
   tree.cluster_time = [this] { return clock->read(); };
   tree.doubts_clock = [this] { return clock->may_be_behind(); };
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
@@ -353,6 +355,7 @@ Task<void> Node::Parts::stop() {
   if (recovery) co_await recovery->retire();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();
+  if (settings_watch) co_await settings_watch->stop();
   if (write_leases) co_await write_leases->stop();
   if (quotas) co_await quotas->stop();
   if (membership) membership->set_decision_duty(nullptr);
@@ -405,6 +408,23 @@ Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
 }
 Task<Result<std::shared_ptr<const BucketPolicies>>> Node::bucket_policies() {
   return parts_->registry->access().policies(kLookupTimeout);
+}
+std::optional<ConfirmedSettings> Node::confirm_settings() {
+  const auto& reading = parts_->settings_watch->follow();
+  if (!reading) return std::nullopt;
+  return ConfirmedSettings{.directories = reading->directories ^ std::uint64_t(requires_encryption()),
+                           .policies = parts_->registry->access().policies_at(reading->access),
+                           .asked = reading->asked};
+}
+Task<Result<net::AccessKey>> Node::recall_access_key(std::string id) {
+  const auto& reading = parts_->settings_watch->latest();
+  AccessRegistry& access = parts_->registry->access();
+  if (reading && parts_->env.now() - reading->asked < kSettingsKnownFor && access.policies_at(reading->access)) {
+    Result<net::AccessKey> key = access.cached_key(parts_->registry->known_keys().id_for(id));
+    const bool is_named = key.ok() && (key->login.name == id || AccessKeyText::id_of(key->secret) == id);
+    if (is_named && !key->expired) co_return key;
+  }
+  co_return co_await find_access_key(std::move(id));
 }
 Task<Result<net::AccessKey>> Node::sign_in(ProviderUser person) {
   return sign_in_person(parts_->env, *parts_->accounts, parts_->files->service().names(), std::move(person));

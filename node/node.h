@@ -9,6 +9,7 @@
 #include "dht/records.h"
 #include "net/credentials.h"
 #include "net/messages/problem.h"
+#include "node/model/access/confirmed_settings.h"
 #include "node/options.h"
 
 namespace vnetfs::net {
@@ -25,7 +26,6 @@ struct Reply;
 
 namespace vnetfs::node {
 
-class BucketPolicies;
 struct Inode;
 struct ProviderUser;
 
@@ -71,6 +71,10 @@ class Node {
   // revoked. `id` may be the name of its login.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   Task<Result<std::shared_ptr<const BucketPolicies>>> bucket_policies();
+  // For a cache of buckets that is in use. Needs no request; nothing if the node has not begun to watch them yet.
+  std::optional<ConfirmedSettings> confirm_settings();
+  // Like find_access_key(), but it may miss a change of the last second, and then usually needs no request.
+  Task<Result<net::AccessKey>> recall_access_key(std::string id);
   // The key for a person whom the caller has authenticated with an identity provider. Creates or updates the user.
   Task<Result<net::AccessKey>> sign_in(ProviderUser person);
   // Ends a session of the console at all nodes.

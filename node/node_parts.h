@@ -28,6 +28,7 @@
 #include "node/server/quotas/quota_service.h"
 #include "node/server/service/files_stack.h"
 #include "node/server/sessions/mount_reports.h"
+#include "node/server/settings/settings_watch.h"
 #include "node/server/tenants/tenant_scheduler.h"
 #include "wal/device/device_disk.h"
 
@@ -91,6 +92,7 @@ struct Node::Parts {
   std::unique_ptr<Metadata> metadata;
   TaskGroup extension{env.loop()};  // see ProgramFormats
   std::unique_ptr<AccessRegistryAdapter> registry;
+  std::unique_ptr<SettingsWatch> settings_watch;
   std::unique_ptr<dht::DecisionStore> decisions;
   std::unique_ptr<KnownLeaders> leaders;
   std::unique_ptr<Quotas> quotas;

@@ -49,6 +49,7 @@ Task<void> report_memory(Env& env, Metrics& metrics, const SharedLimit& memory, 
 Task<Result<WallTime>> wall_time_of(Env& env) { co_return env.clock().wall_now(); }
 Task<Result<std::string>> impairment_of(node::Node& node) { co_return std::string(node.impairment()); }
 Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.requires_encryption(); }
+Task<Result<BucketCache::Confirmation>> confirm_settings(node::Node& node) { co_return node.confirm_settings(); }
 
 // Objects must not expire by a clock that is not corrected yet.
 Task<Result<std::vector<std::string>>> list_for_lifecycle(node::Node& node, WallTime now, std::string path,
@@ -162,10 +163,15 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
     return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
   };
   KeyClients keys(env, find, std::move(cluster), std::bind_front(&Gateway::own_node, this));
+  keys.recall_with([this](std::string id) {
+    return ask_node<net::AccessKey>([this, id = std::move(id)] { return node_.recall_access_key(id); });
+  });
   keys.report_guesses_to([this](std::string text) { post_to_node([this, text] { node_.add_event("access", text); }); });
   auto is_encrypted = [this] { return ask_node<bool>([this] { return requires_encryption(node_); }); };
   auto policies = [this] { return ask_node<node::SharedPolicies>([this] { return node_.bucket_policies(); }); };
   BucketCache buckets(env, find_file, policies, is_encrypted);
+  buckets.confirm_with(
+      [this] { return ask_node<BucketCache::Confirmation>([this] { return confirm_settings(node_); }); });
   auto list_names = [this](std::string path, std::string after) {
     const WallTime now = corrected_->clock().wall_now();
     return ask_node<std::vector<std::string>>([=, this] { return list_for_lifecycle(node_, now, path, after); });

@@ -26,7 +26,8 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "clock": [("leaping-clock", 4), ("reset-clock", 4)], "cost": [("expensive-input", 1)],
              "repacking": [("tenant-overwrites", 1)], "listings": [("s3-listings", 4)],
              "impaired": [("half-failure", 4), ("half-failure-of-all", 2)], "links": [("slow-links", 3)],
-             "direct": [("direct-uploads", 4)], "idle": [("idle-groups", 10)], "rest": [("idle-cluster", 3), ("half-failure-at-rest", 3)]}
+             "direct": [("direct-uploads", 4)], "shared": [("shared-uploads", 20)], "settings": [("many-buckets", 2)],
+             "idle": [("idle-groups", 10)], "rest": [("idle-cluster", 3), ("half-failure-at-rest", 3)]}
 # By folder: the program and the source of a test that compares with a model.
 MODEL_TESTS = {"tables": ("test_dht", "tables_test.cc"), "backups": ("test_tools", "backup_test.cc"),
                "pages": ("test_base", "direct_writer_test.cc")}

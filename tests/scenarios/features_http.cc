@@ -29,15 +29,40 @@ Code code_of_status(std::uint64_t status) {
   return status < 500 ? Code::invalid_argument : Code::internal;
 }
 
+Task<Result<net::AccessKey>> find_key_in(const KeyRecords& records, std::string id) {
+  if (!records.keys.contains(id)) co_return Code::not_found;
+  co_return records.keys.at(id);
+}
+
+Task<Result<node::SharedPolicies>> policies_in(const KeyRecords& records) { co_return records.policies; }
+
+Task<Result<gateway::BucketCache::Confirmation>> confirm_settings_at(node::Node& node) {
+  co_return node.confirm_settings();
+}
+
 }  // namespace
 
-SimulatedGateway::SimulatedGateway(Env& env, node::SessionOptions options, const KeyRecords& keys, FullClient& admin)
-    : keys_(keys),
-      find_file_([&admin](std::string path) { return admin.names.stat(std::move(path), false, kActorTimeout); }),
-      clients_(env, std::bind_front(&SimulatedGateway::find_key, this), std::move(options)),
-      buckets_(env, find_file_, std::bind_front(&SimulatedGateway::policies, this)),
+SimulatedGateway::SimulatedGateway(Env& env, node::SessionOptions options, gateway::KeyClients::FindKey find_key,
+                                   gateway::FindFile find_file, gateway::BucketCache::ReadPolicies policies)
+    : find_file_(std::move(find_file)),
+      clients_(env, std::move(find_key), std::move(options)),
+      buckets_(env, find_file_, std::move(policies)),
       service_(env, env.metrics(), clients_, buckets_, find_file_, std::string()),
       server_(env, env.metrics(), std::bind_front(&gateway::HttpService::serve, &service_)) {}
+
+SimulatedGateway::SimulatedGateway(Env& env, node::SessionOptions options, const KeyRecords& keys, FullClient& admin)
+    : SimulatedGateway(
+          env, std::move(options), std::bind_front(find_key_in, std::cref(keys)),
+          [&admin](std::string path) { return admin.names.stat(std::move(path), false, kActorTimeout); },
+          std::bind_front(policies_in, std::cref(keys))) {}
+
+SimulatedGateway::SimulatedGateway(Env& env, node::SessionOptions options, node::Node& node)
+    : SimulatedGateway(env, std::move(options), std::bind_front(&node::Node::find_access_key, &node),
+                       std::bind_front(&node::Node::find_file, &node),
+                       std::bind_front(&node::Node::bucket_policies, &node)) {
+  clients_.recall_with(std::bind_front(&node::Node::recall_access_key, &node));
+  buckets_.confirm_with(std::bind_front(confirm_settings_at, std::ref(node)));
+}
 
 Result<Address> SimulatedGateway::listen(const std::string& host) {
   RETURN_IF_ERROR(server_.listen(Address{"0.0.0.0", kGatewayPort}));
@@ -47,11 +72,6 @@ Result<Address> SimulatedGateway::listen(const std::string& host) {
 Task<void> SimulatedGateway::stop() {
   co_await server_.stop();
   co_await clients_.stop();
-}
-
-Task<Result<net::AccessKey>> SimulatedGateway::find_key(std::string id) {
-  if (!keys_.keys.contains(id)) co_return Code::not_found;
-  co_return keys_.keys.at(id);
 }
 
 HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway)

@@ -22,15 +22,16 @@ class SimulatedGateway {
  public:
   // `keys` and `admin` must outlive it, and take the place of the node for look-ups.
   SimulatedGateway(Env& env, node::SessionOptions options, const KeyRecords& keys, FullClient& admin);
+  // A gateway on the machine of this node, which must not stop before it.
+  SimulatedGateway(Env& env, node::SessionOptions options, node::Node& node);
   Result<Address> listen(const std::string& host);
   gateway::SharedLimit& memory() { return service_.memory(); }
   Task<void> stop();
 
  private:
-  Task<Result<net::AccessKey>> find_key(std::string id);
-  Task<Result<node::SharedPolicies>> policies() { co_return keys_.policies; }
+  SimulatedGateway(Env& env, node::SessionOptions options, gateway::KeyClients::FindKey find_key,
+                   gateway::FindFile find_file, gateway::BucketCache::ReadPolicies policies);
 
-  const KeyRecords& keys_;
   const gateway::FindFile find_file_;
   gateway::KeyClients clients_;
   gateway::BucketCache buckets_;

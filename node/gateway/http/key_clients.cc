@@ -138,7 +138,7 @@ Task<Result<net::AccessKey>> KeyClients::find_at_once(std::string id, std::strin
   const Known* known = known_.find(id);
   // A user or tenant that is enabled again must get in at once.
   if (known && !known->key.expired && env_.now() - known->found < kKnownFor) co_return known->key;
-  if (known) co_return co_await look_up(std::move(id));
+  if (known) co_return co_await look_up_with(recall_, std::move(id));
   // Clients at other addresses must not wait for this turn.
   CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn, co_await guesses_.begin_lookup(std::move(peer)));
   guessed_.insert(id);
@@ -149,13 +149,15 @@ Task<Result<net::AccessKey>> KeyClients::find_at_once(std::string id, std::strin
   co_return key;
 }
 
-Task<Result<net::AccessKey>> KeyClients::look_up(std::string id) {
+Task<Result<net::AccessKey>> KeyClients::look_up(std::string id) { return look_up_with(find_, std::move(id)); }
+
+Task<Result<net::AccessKey>> KeyClients::look_up_with(const FindKey& find, std::string id) {
   // A known key may wait for the turn of its tenant, and must not keep others waiting meanwhile.
   Permit permit;
   if (!known_.contains(id)) {
     CO_ASSIGN_OR_RETURN(permit, co_await lookups_.acquire(1));
   }
-  auto key = co_await find_(id);
+  auto key = co_await find(id);
   if (!key.ok()) {
     known_.erase(id);
     co_return key;
@@ -252,7 +254,7 @@ Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
     for (const auto& each : clients_) ids.push_back(each.first);
     for (const std::string& id : ids) {
       if (unused_for(id) == Duration(0)) continue;
-      auto key = co_await find_(node::GatewayCredential::key_of(id));
+      auto key = co_await recall_(node::GatewayCredential::key_of(id));
       if (key.is(Code::cancelled)) co_return;
       const bool revoked = key.is(Code::not_found) || (key.ok() && key->expired);
       if (revoked) known_.erase(id);

@@ -40,6 +40,8 @@ class KeyClients {
   // `common`: how to reach the cluster. The secret of its key is replaced.
   KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node = nullptr);
   void report_guesses_to(std::function<void(std::string)> add_event) { guesses_.on_event = std::move(add_event); }
+  // `recall` renews keys that were found before. Its answers may be a second old.
+  void recall_with(FindKey recall) { recall_ = std::move(recall); }
   // All clients must have been returned.
   Task<void> stop();
 
@@ -76,6 +78,7 @@ class KeyClients {
     std::string key_id;
   };
   Task<Result<net::AccessKey>> find_at_once(std::string id, std::string peer);
+  Task<Result<net::AccessKey>> look_up_with(const FindKey& find, std::string id);
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer, Id hash);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
@@ -84,6 +87,7 @@ class KeyClients {
 
   Env& env_;
   const FindKey find_;
+  FindKey recall_ = find_;
   const node::SessionOptions common_;
   const MakeOwnNode own_node_;
   Semaphore lookups_, connecting_;

@@ -11,6 +11,7 @@ namespace {
 // Short, since nothing waits when another interface gives the name of a public bucket to another directory.
 constexpr Duration kBucketKnownFor = milliseconds(400);
 static_assert(kBucketKnownFor <= node::kSettingsKnownFor);
+constexpr Duration kConfirmedFor = std::chrono::minutes(15);
 constexpr std::size_t kSettingLookupsAtOnce = 32;
 
 // Nodes do not parse the documents; what is malformed has no effect.
@@ -44,21 +45,54 @@ Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   if (known && known->serves(arrived)) co_return known->settings;
   const auto path = path_of_bucket(bucket);
   if (!path.ok()) co_return std::make_shared<const BucketSettings>();
+  Confirmation confirmed;
+  if (confirm_) {
+    CO_ASSIGN_OR_RETURN(confirmed, co_await confirm_());
+  }
+  if (Known* expired = confirmed ? known_.find(bucket) : nullptr) {
+    expired->confirm(*confirmed, *path);
+    if (expired->serves(arrived)) co_return expired->settings;
+  }
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
-  const Instant asked = env_.now();
-  Result<Settings> settings = co_await read(*path);
-  if (!settings.is(Code::cancelled)) known_[bucket] = {.settings = settings, .asked = asked, .answered = env_.now()};
-  co_return settings;
+  Known fresh{.asked = env_.now()};
+  bool covered = confirmed.has_value();
+  fresh.settings = co_await read(*path, covered);
+  fresh.answered = env_.now();
+  if (covered && fresh.settings.ok()) fresh.directories = confirmed->directories;
+  if (!fresh.settings.is(Code::cancelled)) known_[bucket] = fresh;
+  co_return fresh.settings;
+}
+
+void BucketCache::Known::confirm(const node::ConfirmedSettings& confirmed, const std::string& path) {
+  if (directories != confirmed.directories || !confirmed.policies) return;
+  if (confirmed.asked <= asked || confirmed.asked - answered > kConfirmedFor) return;
+  asked = confirmed.asked;
+  if ((*settings)->policies == confirmed.policies) return;
+  const auto renewed = std::make_shared<BucketSettings>(**settings);
+  renewed->policies = confirmed.policies;
+  renewed->access = renewed->policies->find(path);
+  settings = Settings(renewed);
 }
 
 bool BucketCache::Known::serves(Instant arrived) const {
   return settings.ok() ? arrived - asked < kBucketKnownFor : arrived < answered;
 }
 
-Task<Result<BucketCache::Settings>> BucketCache::read(std::string path) {
-  auto settings = std::make_shared<BucketSettings>();
+// Nodes watch neither missing directories nor symbolic links.
+Task<Result<node::Inode>> BucketCache::find_directory(std::string path, bool& covered) {
+  for (std::size_t end = 0; covered;) {
+    end = path.find('/', end + 1);
+    auto step = co_await find_(path.substr(0, end));
+    covered = step.ok() && step->type == node::FileType::directory;
+    if (!step.ok() || (covered && end == path.npos)) co_return step;
+  }
   // With the slash, a symbolic link is followed.
-  auto directory = co_await find_(path + "/");
+  co_return co_await find_(path + "/");
+}
+
+Task<Result<BucketCache::Settings>> BucketCache::read(std::string path, bool& covered) {
+  auto settings = std::make_shared<BucketSettings>();
+  auto directory = co_await find_directory(path, covered);
   if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
   if (directory.ok()) read_settings(std::move(*directory), *settings);
   CO_ASSIGN_OR_RETURN(settings->policies, co_await policies_());

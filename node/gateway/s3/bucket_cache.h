@@ -1,5 +1,5 @@
 // What the name of a bucket stands for: a directory with its settings, and a policy. They are read with the rights of
-// the node, and kept for less time than a node waits when it changes settings.
+// the node. They are used for less time than a node waits when it changes settings, unless it confirms them.
 #pragma once
 
 #include <memory>
@@ -14,6 +14,7 @@
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/lifecycle_rules.h"
 #include "node/model/access/bucket_policies.h"
+#include "node/model/access/confirmed_settings.h"
 
 namespace vnetfs::gateway {
 
@@ -45,6 +46,10 @@ class BucketCache {
   // Without it, the cluster counts as not encrypted.
   using IsEncrypted = std::function<Task<Result<bool>>()>;
   BucketCache(Env& env, FindFile find, ReadPolicies policies, IsEncrypted is_encrypted = nullptr);
+  using Confirmation = std::optional<node::ConfirmedSettings>;
+  using Confirm = std::function<Task<Result<Confirmation>>()>;
+  // Without it, each bucket is read again and again.
+  void confirm_with(Confirm confirm) { confirm_ = std::move(confirm); }
 
   Task<Result<Settings>> find(std::string bucket);
   Task<Result<Versioning>> versioning(std::string bucket);
@@ -59,14 +64,19 @@ class BucketCache {
   struct Known {
     Result<Settings> settings = Settings();
     Instant asked, answered;
+    std::optional<std::uint64_t> directories;  // as confirmed before it was read; nothing if that does not cover it
     bool serves(Instant arrived) const;
+    void confirm(const node::ConfirmedSettings& confirmed, const std::string& path);
   };
-  Task<Result<Settings>> read(std::string path);
+  // `covered` is cleared unless the path consists of directories.
+  Task<Result<Settings>> read(std::string path, bool& covered);
+  Task<Result<node::Inode>> find_directory(std::string path, bool& covered);
 
   Env& env_;
   const FindFile find_;
   const ReadPolicies policies_;
   const IsEncrypted is_encrypted_;
+  Confirm confirm_;
   Semaphore lookups_;
   KeyedSemaphore reading_;  // by bucket
   static constexpr std::size_t kSettingsKnownMax = 1024;

@@ -109,6 +109,12 @@ dht::Key AccessRecords::key_of_tenant_counter(std::string_view tenant) {
 
 dht::Key AccessRecords::key_of_recovery() { return access_record_key(kCounterRecord, ":recovery"); }
 
+dht::Key AccessRecords::key_of_directory_counter(const Id& directory) {
+  // Transactions that write the same record wait for each other.
+  constexpr std::uint64_t kDirectoryCounters = 8;
+  return access_record_key(kCounterRecord, ":directories:" + std::to_string(directory.prefix() % kDirectoryCounters));
+}
+
 dht::Key AccessRecords::key_of_id(const std::string& id) { return access_record_key(id); }
 
 dht::Key AccessRecords::key_of_key(std::string_view tenant, const std::string& id) { return key_in_tenant(tenant, id); }

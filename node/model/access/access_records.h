@@ -107,6 +107,9 @@ struct AccessRecords {
   static dht::Key key_of_tenant_counter(std::string_view tenant);
   // Empty. Each disaster recovery gives it a new version, since records may then be lost without their counters.
   static dht::Key key_of_recovery();
+  // Empty, and one of a few. A change of a bucket or of a directory above one gives it a new version. It is no access
+  // record, but is read together with their counter (node/server/settings/settings_watch.h).
+  static dht::Key key_of_directory_counter(const Id& directory);
   // Its value is the tenant of the key with this id.
   static dht::Key key_of_id(const std::string& id);
   static dht::Key key_of_key(std::string_view tenant, const std::string& id);

@@ -312,6 +312,10 @@ SharedPolicies AccessRegistry::renew_policies() {
              std::make_shared<const BucketPolicies>(policies_from_->records, wall_now(), policies_.get(), uses_tls_);
 }
 
+SharedPolicies AccessRegistry::policies_at(dht::Version version) const {
+  return policies_ && policies_->version() == version ? policies_ : nullptr;
+}
+
 Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   if (policies_) {

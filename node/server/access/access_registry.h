@@ -75,6 +75,8 @@ class AccessRegistry {
   Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
   // Reads the records only if they have changed. While they cannot be read, returns the last policies, if any.
   Task<Result<std::shared_ptr<const BucketPolicies>>> policies(Duration timeout);
+  // The last policies, if they follow from the records with this version; otherwise null.
+  std::shared_ptr<const BucketPolicies> policies_at(dht::Version version) const;
   // Tells policies whether clients connect to this node with TLS. Call it before any other method.
   void set_uses_tls(bool uses_tls) { uses_tls_ = uses_tls; }
   // Rebuilds the cached policies from the latest records. Requires that some were read.

@@ -98,6 +98,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   outcome.extends_audit = recorded.extends_audit;
   Status permitted = check_right_to_manage(plan);
   plan_settings_index(tree_.partition_keys(), plan);
+  if (tree_.options().settings != nullptr) plan_directory_counters(plan);
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "node/model/access/access_records.h"
 #include "node/model/ledger/outbox.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/settings_index.h"
@@ -58,6 +59,13 @@ Status check_new_copies(const Caller& caller, const DirectorySettings& above, co
 
 DirectorySettings indexed_settings(const std::optional<Inode>& directory) {
   return directory && directory->settings ? directory->settings->only_indexed() : DirectorySettings();
+}
+
+// Whether it is a bucket or above one. The target of a change in a mount's batch is the directory of the name.
+bool is_watched(const ChangedName& at) {
+  const Path& path = at.target->path;
+  const bool is_target = at.target->name == at.name && at.target->directory.id == at.directory;
+  return at.directory == kRootDirectory || path.names.size() + (is_target ? 0 : 1) <= bucket_depth(path);
 }
 
 }  // namespace
@@ -117,6 +125,15 @@ void plan_settings_index(PartitionKeys& keys, NamespacePlan& plan) {
     } else {
       plan.write(keys.settings_key(change.file().id), encode_record(indexed));
     }
+  }
+}
+
+void plan_directory_counters(NamespacePlan& plan) {
+  for (const PlannedChange& change : plan.changes()) {
+    // No cache relies on the absence of a directory. Without a version, only the time of its entries is set.
+    if (!change.of_directory() || !change.before || change.before->version == 0) continue;
+    if (is_watched(change.at) || (change.from && is_watched(*change.from)))
+      plan.write(AccessRecords::key_of_directory_counter(change.file().id), ByteVector());
   }
 }
 

@@ -10,6 +10,8 @@ Task<Status> plan_settings(TreeTransaction& tx, NamespacePlan& plan, const Attri
                            DirectoryHeader& header);
 // Adds the writes that keep the index of settings equal to the headers.
 void plan_settings_index(PartitionKeys& keys, NamespacePlan& plan);
+// Adds the writes by which each SettingsWatch learns of the changes.
+void plan_directory_counters(NamespacePlan& plan);
 // Updates the cache after a commit that began at `since`.
 void note_committed_headers(Ancestors& ancestors, const NamespacePlan& plan, Instant since);
 // Returns when no node uses settings from before the call.

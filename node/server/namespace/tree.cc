@@ -94,7 +94,7 @@ Tree::Tree(Env& env, dht::Records& records, TreeOptions options)
       records_(records),
       options_(options),
       parts_(env, records, options.parts),
-      ancestors_(env, records),
+      ancestors_(env, records, options_.settings),
       partition_keys_(options.trash.partitions),
       trash_(ancestors_, partition_keys_, options.trash),
       rules_(std::make_unique<KnownRules>(*this)),

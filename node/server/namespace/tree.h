@@ -43,6 +43,8 @@ struct TreeOptions {
   // If set, changes observe its quotas. Must outlive the tree.
   QuotaGuard* quotas = nullptr;
   LeaseGuard* leases = nullptr;  // the same for write leases
+  // If set, changes advance the counters that it reads. Must outlive the tree.
+  SettingsWatch* settings = nullptr;
   // The time by which object locks expire. If not set, the clock of this node decides.
   std::function<Task<Result<ClusterTime>>()> cluster_time;
   // If set and true, the clock of this node may be far behind.

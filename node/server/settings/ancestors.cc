@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "node/server/references/stored_record.h"
+#include "node/server/settings/settings_watch.h"
 
 namespace vnetfs::node {
 
@@ -30,19 +31,36 @@ const Ancestors::Known* Ancestors::cached(const Id& directory, Source source) co
   return known && env_.now() < (source == Source::cache ? known->until : known->last_known_until) ? known : nullptr;
 }
 
+const Ancestors::Known* Ancestors::confirm(const Id& directory) {
+  Known* known = watch_ != nullptr ? known_.find(directory) : nullptr;
+  if (known == nullptr || known->parent != kRootDirectory) return nullptr;
+  const auto& reading = watch_->follow();
+  if (!reading || reading->directories != known->watched_as) return nullptr;
+  const Instant until = std::min(reading->asked + kKnownFor, known->watched_until);
+  if (until <= env_.now()) return nullptr;
+  known->until = known->last_known_until = until;
+  return known;
+}
+
 Task<Result<const Ancestors::Known*>> Ancestors::load(Id directory, Source source, Duration timeout) {
   if (const Known* known = cached(directory, source)) co_return known;
+  if (const Known* known = source == Source::records ? nullptr : confirm(directory)) co_return known;
   if (removed_.contains(directory)) co_return static_cast<const Known*>(nullptr);
   ++headers_read_;
   const bool may_fail = source == Source::last_known && known_.contains(directory);
   if (may_fail) timeout = std::min(timeout / 2, kHeaderRefreshMax);
   const Instant since = env_.now();
+  std::optional<std::uint64_t> version;
+  if (watch_ != nullptr && watch_->latest()) version = watch_->latest()->directories;
   const auto header = co_await read_directory_header(records_, directory, timeout);
   if (!header.ok()) {
     if (!may_fail || header.is(Code::cancelled) || !known_.contains(directory)) co_return header.error();
     known_[directory].last_known_until = env_.now() + kKnownFor;
   } else if (header->exists()) {
     note(header->value, since);
+    Known& known = known_[directory];
+    known.watched_as = version;
+    known.watched_until = since + SettingsWatch::kCopyLife;
   } else {
     forget(directory);
     if (!expires_) removed_.insert(directory);

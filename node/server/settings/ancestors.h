@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -14,6 +15,8 @@
 #include "node/model/schema/path.h"
 
 namespace vnetfs::node {
+
+class SettingsWatch;
 
 // The path of a directory, and the ids of all directories on it, from the root to itself.
 struct Lineage {
@@ -33,7 +36,9 @@ class Ancestors {
   // A node relies on a header for this time after it began to read it.
   static constexpr Duration kKnownFor = kSettingsKnownFor;
 
-  Ancestors(Env& env, dht::Records& records) : env_(env), records_(records) {}
+  // With a watch, it does not read the root and the directories in it again while they are unchanged.
+  Ancestors(Env& env, dht::Records& records, SettingsWatch* watch = nullptr)
+      : env_(env), records_(records), watch_(watch) {}
   // For one request that walks from many directories: its cache does not expire, so it reads each header once.
   struct ForOneRequest {};
   Ancestors(Env& env, dht::Records& records, ForOneRequest)
@@ -80,9 +85,12 @@ class Ancestors {
     std::string name;
     DirectorySettings settings;  // without the documents
     Instant until, last_known_until;
+    std::optional<std::uint64_t> watched_as;  // the version of the watch before the header was read
+    Instant watched_until;
   };
   // The results are valid until the next suspension. The second is null if the directory does not exist.
   const Known* cached(const Id& directory, Source source) const;
+  const Known* confirm(const Id& directory);
   Task<Result<const Known*>> load(Id directory, Source source, Duration timeout);
 
   enum class End { root, top, removed, too_deep };
@@ -95,6 +103,7 @@ class Ancestors {
   static constexpr std::size_t kKnownMax = 16'384, kKnownInRequestMax = 262'144;
   Env& env_;
   dht::Records& records_;
+  SettingsWatch* const watch_ = nullptr;
   const bool expires_ = true;
   LruCache<Id, Known> known_{kKnownMax};
   std::set<Id> removed_;  // only for one request
