@@ -1,4 +1,4 @@
-// A listening socket from which several processes accept connections in turns.
+// A listening socket from which several processes or threads accept connections in turns.
 #pragma once
 
 #include <atomic>
@@ -15,7 +15,7 @@ class SharedListener {
   // Without a lock, which a suspended process might hold.
   struct Turns {
     std::atomic<std::uint64_t> accepted;  // connections, by all processes
-    std::atomic<std::size_t> processes;   // an estimate; each one too many delays connections a little
+    std::atomic<std::size_t> processes;   // or threads; an estimate, and each one too many delays connections a little
   };
 
   SharedListener() : turns_(new (map_shared(sizeof(Turns))) Turns()) {}

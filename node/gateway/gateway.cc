@@ -15,8 +15,10 @@ constexpr Duration kClockFollowedEvery = seconds(2);
 
 // Half of the descriptors are for the node, and a request may need some to reach other nodes. A connection with TLS
 // and its own access key takes about a quarter of a MiB.
-std::size_t http_connections_max(std::size_t gateways) {
-  return std::max<std::size_t>(std::min(descriptors_max() / 4, usable_memory() / gateways / kMiB), 256);
+std::size_t http_connections_max(const GatewayOptions& options) {
+  const std::size_t of_node =
+      std::min(descriptors_max() / 4, usable_memory() / options.gateways * options.threads / kMiB);
+  return std::max<std::size_t>(of_node, 256) / options.threads;
 }
 
 // About 35 uploads, which keep a gateway busy.
@@ -26,14 +28,15 @@ std::size_t http_memory_max(std::size_t gateways) { return std::max(usable_memor
 
 Task<void> report_memory(Env& env, Metrics& metrics, const SharedLimit& memory, net::ReportProblems report) {
   constexpr Duration kReportedEvery = seconds(2), kRefusalsShownFor = std::chrono::minutes(10);
-  metrics.gauge("vortex_http_memory_limit_bytes", "memory that HTTP requests may reserve").set(memory.limit());
+  metrics.gauge("vortex_http_memory_limit_bytes", "memory that HTTP requests may reserve").add(memory.limit());
   Gauge& used = metrics.gauge("vortex_http_memory_bytes", "memory that HTTP requests have reserved or borrowed");
   Gauge& waiting = metrics.gauge("vortex_http_waiting_requests", "HTTP requests that wait for memory");
-  std::uint64_t refusals = 0;
+  std::uint64_t refusals = 0, used_before = 0, waiting_before = 0;
   Instant shown_until = Instant::max();
   for (Status slept; slept.ok();) {
-    used.set(memory.used());
-    waiting.set(memory.waiting());
+    // The gauges are the sums over the gateways of the node.
+    used.add(double(memory.used()) - double(std::exchange(used_before, memory.used())));
+    waiting.add(double(memory.waiting()) - double(std::exchange(waiting_before, memory.waiting())));
     if (std::exchange(refusals, memory.refusals()) < memory.refusals()) {
       shown_until = env.now() + kRefusalsShownFor;
       report({{"HTTP requests were refused because other transfers took the memory for them",
@@ -105,6 +108,13 @@ Task<void> Gateway::stop() {
   co_await lookups_.stop();
 }
 
+void Gateway::count(GuessLimits::WrongSecret wrong) {
+  if (has_ended_) return;
+  thread_.post([this, wrong = std::move(wrong)] {
+    if (guesses_ != nullptr) guesses_->count(wrong);
+  });
+}
+
 void Gateway::hand_to_node(std::unique_ptr<Connection> connection) {
   post_to_node([this, connection = std::move(connection)]() mutable { node_.adopt(std::move(connection)); });
 }
@@ -150,6 +160,24 @@ Task<void> Gateway::follow_clock() {
   }
 }
 
+void Gateway::link_to_node(KeyClients& keys, BucketCache& buckets, HttpService& service) {
+  keys.recall_with([this](std::string id) {
+    return ask_node<net::AccessKey>([this, id = std::move(id)] { return node_.recall_access_key(id); });
+  });
+  guesses_ = &keys.guesses();
+  guesses_->on_event = [this](std::string text) { post_to_node([this, text] { node_.add_event("access", text); }); };
+  guesses_->reports_too_many = options_.thread == 0;
+  if (options_.on_wrong_secret)
+    guesses_->tell_others = [this](GuessLimits::WrongSecret wrong) {
+      post_to_node([this, wrong = std::move(wrong)] { options_.on_wrong_secret(*this, wrong); });
+    };
+  buckets.confirm_with(
+      [this] { return ask_node<BucketCache::Confirmation>([this] { return confirm_settings(node_); }); });
+  service.keep_retry_cache(
+      [this](dht::Batch batch) { return ask_node<dht::Commit>([=, this] { return node_.commit_records(batch); }); });
+  service.learn_impairment_from([this] { return ask_node<std::string>([this] { return impairment_of(node_); }); });
+}
+
 Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   Env& env = corrected_.emplace(local_);
   node::SessionOptions cluster;
@@ -163,15 +191,9 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
     return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
   };
   KeyClients keys(env, find, std::move(cluster), std::bind_front(&Gateway::own_node, this));
-  keys.recall_with([this](std::string id) {
-    return ask_node<net::AccessKey>([this, id = std::move(id)] { return node_.recall_access_key(id); });
-  });
-  keys.report_guesses_to([this](std::string text) { post_to_node([this, text] { node_.add_event("access", text); }); });
   auto is_encrypted = [this] { return ask_node<bool>([this] { return requires_encryption(node_); }); };
   auto policies = [this] { return ask_node<node::SharedPolicies>([this] { return node_.bucket_policies(); }); };
   BucketCache buckets(env, find_file, policies, is_encrypted);
-  buckets.confirm_with(
-      [this] { return ask_node<BucketCache::Confirmation>([this] { return confirm_settings(node_); }); });
   auto list_names = [this](std::string path, std::string after) {
     const WallTime now = corrected_->clock().wall_now();
     return ask_node<std::vector<std::string>>([=, this] { return list_for_lifecycle(node_, now, path, after); });
@@ -179,20 +201,21 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_names, options_.lifecycle_day);
   node::JobScheduler jobs(env, env_.metrics());
   jobs.on_report = [this](const net::JobReport& job) { post_to_node([this, job] { node_.report_job(job); }); };
-  lifecycle.start(jobs, problems_of("lifecycle"));
+  if (options_.thread == 0) lifecycle.start(jobs, problems_of("lifecycle"));
   TaskGroup background(env.loop());
   background.spawn(follow_clock());
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   service.memory().set_limit(http_memory_max(options_.gateways));
   service.memory().set_crowded_from(kHttpCrowdedFrom);
-  background.spawn(report_memory(env, env_.metrics(), service.memory(), problems_of("http")));
-  service.keep_retry_cache(
-      [this](dht::Batch batch) { return ask_node<dht::Commit>([=, this] { return node_.commit_records(batch); }); });
-  service.learn_impairment_from([this] { return ask_node<std::string>([this] { return impairment_of(node_); }); });
+  background.spawn(
+      report_memory(env, env_.metrics(), service.memory(), problems_of("http" + std::to_string(options_.thread))));
+  link_to_node(keys, buckets, service);
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
-  if (options_.pages)
-    background.spawn(service.add_pages(options_.pages(accounts()), env, keys).watch(problems_of("console")));
+  if (options_.pages) {
+    NodePages& pages = service.add_pages(options_.pages(accounts()), env, keys);
+    if (options_.thread == 0) background.spawn(pages.watch(problems_of("console")));
+  }
   env.loop().rest().allow(env.now());
   auto serve = [&env, &service](HttpConnection& http) {
     env.stay_awake();
@@ -200,7 +223,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
-  server.limit_connections(http_connections_max(options_.gateways));
+  server.limit_connections(http_connections_max(options_));
   server.trust(options_.proxies);
   server.log_requests(options_.access_log);
   server_ = &server;
@@ -212,6 +235,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   while (serves && !stopping_) co_await stop.wait();
   stop_ = nullptr;
   server_ = nullptr;
+  guesses_ = nullptr;
   service.stop_pages();
   co_await jobs.stop();
   co_await lifecycle.stop();

@@ -9,6 +9,7 @@
 #include "base/real/loop_thread.h"
 #include "base/task_group.h"
 #include "net/secure_handshaker.h"
+#include "node/gateway/http/guess_limits.h"
 #include "node/gateway/http/node_pages.h"
 #include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/trusted_proxies.h"
@@ -21,6 +22,10 @@ struct OwnNode;
 
 namespace vnetfs::gateway {
 
+class BucketCache;
+class Gateway;
+class HttpService;
+class KeyClients;
 class HttpServer;
 
 struct GatewayOptions {
@@ -38,8 +43,11 @@ struct GatewayOptions {
   std::function<void(std::string_view)> access_log;
   // The content of /_/metrics, on the gateway's thread; empty: the metrics of this node.
   std::function<std::string()> metrics_text;
-  std::size_t gateways = 1;  // that share the port
+  std::size_t gateways = 1;             // that share the port
+  std::size_t threads = 1, thread = 0;  // those among them that belong to this node, and the number of this one
   TrustedProxies proxies;
+  // Called on the loop of the node, which has the other gateways count it; may be empty.
+  std::function<void(const Gateway& from, const GuessLimits::WrongSecret&)> on_wrong_secret;
 };
 
 class Gateway {
@@ -52,12 +60,15 @@ class Gateway {
   Status reload_certificate();
   // Finishes requests in progress.
   Task<void> stop();
+  // A wrong secret that another gateway of this node has seen.
+  void count(GuessLimits::WrongSecret wrong);
 
  private:
   Result<std::shared_ptr<const TlsCertificate>> load_certificate() const;
   void hand_to_node(std::unique_ptr<Connection> connection);
   node::OwnNode own_node(const std::string& key);
   NodeAccounts accounts();
+  void link_to_node(KeyClients& keys, BucketCache& buckets, HttpService& service);
   net::ReportProblems problems_of(const std::string& source);
   Task<void> follow_clock();
   Task<int> run(std::shared_ptr<const TlsCertificate> certificate);
@@ -80,6 +91,7 @@ class Gateway {
   bool stopping_ = false;
   WaitPoint* stop_ = nullptr;
   HttpServer* server_ = nullptr;
+  GuessLimits* guesses_ = nullptr;
   std::optional<CorrectedEnv> corrected_;
   LoopThread thread_;
   LocalNetworkEnv local_;

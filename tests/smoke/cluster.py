@@ -57,6 +57,7 @@ class Cluster:
                    "--topology", topology, "--transport", transport, *(["--grpc"] if grpc else []), "--", *flags]
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith("VORTEX_")}
         self.environment["VORTEX_CONFIG"] = os.path.join(self.data, "client.json")
+        self.environment["VORTEX_NODE_HTTP_THREADS"] = "1"  # so that the limits of a gateway do not depend on the cores
 
     def __enter__(self):
         try:

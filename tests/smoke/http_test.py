@@ -6,6 +6,7 @@ usage: http_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
 import base64
 import concurrent.futures
+import contextlib
 import hashlib
 import http.client
 import json
@@ -199,6 +200,30 @@ def completed_twice(s3):
             expect(ask("MKCOL", uploads, **own)[0] == 201, "the directory of uploads was removed")
             expect(ask("MOVE", kept, Destination=here, **own)[0] == 201, "put the parts back")
     expect_status(s3.ask("DELETE", "/photos/twice"), 204, "delete it")
+
+
+def borrowing_parts(cluster, s3):
+    """A part cannot be moved until it has references of its own, which it needs for a policy."""
+    upload = {"uploadId": s3.ask("POST", "/photos/open", {"uploads": ""}).texts("UploadId")[0]}
+    content, parts = os.urandom(PART), "/photos/.vortex-uploads/" + upload["uploadId"]
+    expect_status(s3.ask("PUT", "/photos/open", {"partNumber": "1", **upload}, body=content), 200, "a part")
+    refused = cluster.start("mv", parts + "/part-00001", "/moved-part")
+    expect(b"copy it instead" in refused.communicate()[1], "the refusal to move a part")
+    expect(b"1 file " in cluster.run("policy", "apply", parts), "the policy is applied to the part")
+    cluster.run("mv", parts + "/part-00001", "/moved-part")
+    expect_status(s3.ask("DELETE", "/photos/open", upload), 204, "abort the upload")
+    expect(cluster.run("cat", "/moved-part") == content, "the content of the moved part")
+
+
+def guesses_at_all_threads(s3):
+    def guess(number):
+        connection = http.client.HTTPConnection(s3.address, source_address=("127.0.0.9", 0))
+        with contextlib.closing(connection):
+            connection.request("GET", "/photos/", headers={"Authorization": "Basic " + base64.b64encode(b"nobody:%d" % number).decode()})
+            return connection.getresponse().status
+
+    # Each thread by itself would check 32.
+    expect(any(guess(number) == 503 for number in range(48)), "the threads count wrong passwords together")
 
 
 def listed_uploads(s3):
@@ -518,7 +543,7 @@ def plain_http(cluster, s3, other):
 
 def main(programs):
     with (tempfile.TemporaryDirectory() as logs,
-          Cluster(programs, 3, flags=("--http-domain", "s3.test", "--http-access-log", logs + "/access")) as cluster):
+          Cluster(programs, 3, flags=("--http-domain", "s3.test", "--http-access-log", logs + "/access", "--http-threads", "3")) as cluster):
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
             settings = dict(line[len("export ") :].strip().split("=", 1) for line in file)
@@ -532,6 +557,8 @@ def main(programs):
         conditional_uploads(s3)
         large_objects(cluster, s3, other)
         completed_twice(s3)
+        borrowing_parts(cluster, s3)
+        guesses_at_all_threads(s3)
         listed_uploads(s3)
         copies(s3)
         tags_and_cors(s3, other)

@@ -21,12 +21,12 @@
 #include "base/real/runner.h"
 #include "base/real/signals.h"
 #include "base/task_group.h"
-#include "node/gateway/gateway.h"
 #include "node/node.h"
 #include "tools/cli/version.h"
 #include "tools/console/console.h"
 #include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/disk_access.h"
+#include "tools/vortex-node/gateways.h"
 #include "tools/vortex-node/grpc_process.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
@@ -142,7 +142,7 @@ Task<void> export_credential(Log& log, const NodeSettings& settings, node::Node&
 }
 
 // Waits for a signal to stop. SIGHUP reopens the log files and reads the certificate for HTTP again.
-Task<void> wait_for_stop_signal(Env& env, Signals& signals, LogFiles& logs, gateway::Gateway* http) {
+Task<void> wait_for_stop_signal(Env& env, Signals& signals, LogFiles& logs, Gateways* http) {
   while (true) {
     auto number = co_await signals.next();
     if (!number.ok()) co_return;
@@ -191,9 +191,8 @@ Task<void> report_waits(Env& env, const node::Node& node, bool supervised, std::
 }
 
 // The HTTP server of this node, which is a client of it.
-std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const NodeSettings& settings,
-                                               const RealOptions& real, const LogFiles& logs,
-                                               const Supervision* supervision) {
+std::unique_ptr<Gateways> make_gateway(Env& env, node::Node& node, const NodeSettings& settings,
+                                       const RealOptions& real, const LogFiles& logs, const Supervision* supervision) {
   if (settings.http.host.empty()) return nullptr;
   gateway::GatewayOptions options{.listen = settings.http,
                                   .certificate = settings.http_certificate,
@@ -221,7 +220,8 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
     options.gateways = supervision->nodes;
   }
   options.pages = std::bind_front(console::pages, std::move(pages));
-  return std::make_unique<gateway::Gateway>(env, node, std::move(options));
+  const std::size_t threads = http_threads(settings.http_threads, options.gateways);
+  return std::make_unique<Gateways>(env, node, std::move(options), threads);
 }
 
 // The configured token is usually the one that the machine has used up long ago, so the spare one goes first.
@@ -244,9 +244,9 @@ Task<Result<std::unique_ptr<node::Node>>> start_with_any_token(Env& env, const n
 
 struct RunningNode {
   std::unique_ptr<node::Node> node;
-  std::unique_ptr<gateway::Gateway> gateway;  // may be null
-  std::unique_ptr<GrpcProcess> grpc;          // may be null
-  std::string ready;                          // the line that announces it, and any text for people
+  std::unique_ptr<Gateways> gateway;  // may be null
+  std::unique_ptr<GrpcProcess> grpc;  // may be null
+  std::string ready;                  // the line that announces it, and any text for people
 };
 
 Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,

@@ -71,6 +71,8 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
                 "accept X-Forwarded-For and X-Forwarded-Proto from these networks, such as 10.0.0.7,10.1.0.0/16",
                 check_proxies);
   settings.path("http-access-log", into.http_access_log, "FILE", "log HTTP requests to this file; reopened on SIGHUP");
+  settings.number("http-threads", into.http_threads, 0, 16,
+                  "threads for HTTP in each node, up to 16; 0 chooses 1 to 4, by the number of cores");
   settings.duration("http-lifecycle-day", into.http_lifecycle_day, seconds(1), std::chrono::hours(24),
                     "for tests only: shorten the days of S3 lifecycle rules, so that objects are deleted early");
   settings.address("grpc", into.grpc, "serve gRPC on this address, encrypted with --http-cert (default: not at all)");

@@ -26,6 +26,7 @@ struct NodeSettings {
   std::string http_website_domain;
   std::string http_trusted_proxies;  // valid
   std::string http_access_log;       // empty: none
+  std::size_t http_threads = 0;      // of each node; 0: by the number of cores
   Duration http_lifecycle_day = std::chrono::hours(24);
   Address grpc;          // empty: not served
   int grpc_socket = -1;  // set by listen_for_grpc()

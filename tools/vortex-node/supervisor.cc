@@ -11,6 +11,7 @@
 #include "base/real/real_clock.h"
 #include "base/real/tcp.h"
 #include "tools/vortex-node/credentials.h"
+#include "tools/vortex-node/gateways.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/machine_disks.h"
 #include "tools/vortex-node/node_process.h"
@@ -79,7 +80,8 @@ class Supervisor {
       if (fatal_) break;
       start_nodes();
       report_status();
-      if (http_) http_->listener.turns().processes = serving().size();
+      if (const std::size_t nodes = serving().size(); http_ && nodes > 0)
+        http_->listener.turns().processes = nodes * http_threads(settings_.http_threads, nodes);
       const int number = wait();
       if (number == SIGHUP) reload();
       if (number == SIGINT || number == SIGTERM) break;

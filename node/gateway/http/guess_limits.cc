@@ -63,15 +63,22 @@ Status GuessLimits::check(const std::string& name, const std::string& peer) {
 
 void GuessLimits::note_wrong_secret(const std::string& name, const std::string& peer, const std::optional<Id>& secret,
                                     Account account) {
+  WrongSecret wrong{name, peer, secret, account};
+  if (count(wrong) && tell_others) tell_others(std::move(wrong));
+}
+
+bool GuessLimits::count(const WrongSecret& wrong) {
+  const auto& [name, peer, secret, account] = wrong;
   Failures& failures = entry(name, peer, account).failures;
-  if (failures.too_many(env_.now()) || (secret && is_noted(name, peer, *secret))) return;
+  if (failures.too_many(env_.now()) || (secret && is_noted(name, peer, *secret))) return false;
   failures.add(env_.now());
   if (secret) failures.secrets.push_back(secret->prefix());
-  if (failures.count < kFailuresMax) return;
+  if (failures.count < kFailuresMax || !reports_too_many) return true;
   env_.log().warn("http", "too many wrong secrets", Field("name", name), Field("address", peer));
   if (account == Account::exists)
     report(name,
            std::to_string(kFailuresMax) + " wrong secrets for " + name + " came from " + peer + " within a minute");
+  return true;
 }
 
 // A client that tries one password for many names reaches the limit of none.

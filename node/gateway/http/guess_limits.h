@@ -33,6 +33,16 @@ class GuessLimits {
   // `secret`: a hash of it, if it is known. Repeating one is no further guess.
   void note_wrong_secret(const std::string& name, const std::string& peer, const std::optional<Id>& secret,
                          Account account = Account::exists);
+  struct WrongSecret {
+    std::string name, peer;
+    std::optional<Id> secret;
+    Account account;
+  };
+  // The gateways of a node count each other's wrong secrets, and one of them reports that there are too many.
+  std::function<void(WrongSecret)> tell_others;
+  bool reports_too_many = true;
+  // Returns false if it is no further guess.
+  bool count(const WrongSecret& wrong);
   bool is_noted(const std::string& name, const std::string& peer, const Id& secret);
 
   // Runs `compare`, a slow hash, in the pool, and returns its result. Names with fewer wrong passwords from `peer` do

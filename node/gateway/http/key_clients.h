@@ -39,7 +39,7 @@ class KeyClients {
   using MakeOwnNode = std::function<node::OwnNode(const std::string& id)>;
   // `common`: how to reach the cluster. The secret of its key is replaced.
   KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node = nullptr);
-  void report_guesses_to(std::function<void(std::string)> add_event) { guesses_.on_event = std::move(add_event); }
+  GuessLimits& guesses() { return guesses_; }
   // `recall` renews keys that were found before. Its answers may be a second old.
   void recall_with(FindKey recall) { recall_ = std::move(recall); }
   // All clients must have been returned.
