@@ -102,6 +102,8 @@ net::CopyChunkRequest ChunkRepair::request_for(const RepairTarget& target) {
   if (!need_.good_shards.empty()) request.stripe = Stripe{*layout_, rotated(need_.good_shards, turn)};
   if (target.shard == 0) {
     if (need_.in_tier) request.object = record().object;
+    // A copy that replaces another one is compared with the id in any case, which is cheapest on its way.
+    request.checked = record().checked && need_.under();
     // Prefer sources that keep their copies: one that was just read need not be verified before others are dropped.
     const std::vector<NodeId> owners = context_.placement.owners(chunk_, need_.wanted);
     request.sources = rotated(need_.good, turn);
@@ -117,8 +119,8 @@ net::CopyChunkRequest ChunkRepair::request_for(const RepairTarget& target) {
 }
 
 Task<Status> ChunkRepair::add(RepairTarget target) {
-  net::CopyChunkRequest request = request_for(target);
-  auto made = co_await context_.port.make(target.node, std::move(request));
+  const net::CopyChunkRequest request = request_for(target);
+  auto made = co_await context_.port.make(target.node, request);
   if (made.is(Code::no_space)) context_.on_no_space({target.node});
   if (made.is(Code::damaged) && target.shard != 0 && !need_.good.empty()) {
     stripe_is_broken_ = true;
@@ -128,9 +130,11 @@ Task<Status> ChunkRepair::add(RepairTarget target) {
   if (record().stripe) kill_point(context_.env, kill_points::kRebuilt);
   if (need_.in_tier) kill_point(context_.env, kill_points::kObjectRecalled);
   const bool only_moved = target.shard != 0 && made->shards.empty();
-  verified_.push_back({holder_in(made->receipt), context_.env.now(), only_moved});
-  if (made->source) verified_.push_back({*made->source, context_.env.now(), only_moved});
-  if (target.shard == 0) copy_fingerprint_ = made->fingerprint;
+  if (!request.checked || !made->source) {
+    verified_.push_back({holder_in(made->receipt), context_.env.now(), only_moved});
+    if (made->source) verified_.push_back({*made->source, context_.env.now(), only_moved});
+    if (target.shard == 0) copy_fingerprint_ = made->fingerprint;
+  }
   if (!made->shards.empty()) shard_fingerprints_ = made->shards;
   std::vector<Receipt> receipts(1, made->receipt);
   const Status added = co_await context_.records.add_holders(std::move(receipts), context_.record_timeout);

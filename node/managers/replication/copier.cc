@@ -185,6 +185,7 @@ Task<Result<Buffer>> Copier::read_shard(const net::CopyChunkRequest& request, Ho
 Task<Result<HeldBytes>> Copier::fetch_from(const net::CopyChunkRequest& request, Holder source, Duration timeout,
                                            net::Fingerprint& fingerprint) {
   CO_ASSIGN_OR_RETURN(HeldBytes held, co_await read(request, source, timeout));
+  if (request.checked && source.shard == 0) co_return held;
   const Id value = value_id(request.chunk, source.shard);
   CO_ASSIGN_OR_RETURN(fingerprint, co_await check_bytes(value, held.length, held.form, held.bytes, net::Fingerprint()));
   co_return held;

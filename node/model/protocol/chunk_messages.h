@@ -109,7 +109,9 @@ struct CopyChunkRequest {
   node::ValueForm shard = 0;               // the shard of `stripe` to be stored; zero for a copy
   std::optional<node::Stripe> stripe;      // the available shards, in the order in which to try them
   std::optional<node::TierObject> object;  // for a copy, if no node provides the chunk
-  VORTEX_FIELDS(chunk, size, sources, urgent, shard, stripe, object)
+  // The sources have compared their copies with the id, so their checksums suffice. The result then has no fingerprint.
+  bool checked = false;
+  VORTEX_FIELDS(chunk, size, sources, urgent, shard, stripe, object, checked)
 };
 
 struct CopyResult {

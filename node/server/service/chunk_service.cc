@@ -88,7 +88,7 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   Receipt& receipt = response.receipt;
   if (request.relay_only) {
     if (!relays) co_return Error(Code::invalid_argument, "the chunk cannot be relayed");
-  } else if (reads_everything(*context.peer)) {
+  } else if (reads_everything(*context.peer) && !request.voucher) {
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put(request.id, std::move(context.payload), request.form, response.existed));
   } else {
