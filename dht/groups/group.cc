@@ -13,8 +13,8 @@ namespace {
 // accepted.
 constexpr std::size_t kLogBytesBeforeCheckpoint = 2 * kUncommittedBytes;
 // In quiet periods, a checkpoint is due when the log since the last one has at least this size and this fraction of the
-// state's size, because a new checkpoint may release old values.
-constexpr std::size_t kLogBytesWhenQuiet = 4 * kKiB;
+// state's size, because a new checkpoint may release old values. Smaller logs wait for a round of LogSpace.
+constexpr std::size_t kLogBytesWhenQuiet = 256 * kKiB, kLogBytesWhenShort = 4 * kKiB;
 constexpr std::size_t kStateShareWhenQuiet = 4;
 // The same in quiet periods on a nearly full disk: deletions add little to the log, and a checkpoint may free much
 // more.
@@ -241,7 +241,8 @@ bool Group::wants_checkpoint() const {
   if (context_.activity.quiet() && context_.short_of_disk) {
     threshold = std::max(kLogBytesWhenQuietAndShort, instance_->machine->memory_bytes() / kStateShareWhenShort);
   } else if (context_.activity.quiet() || context_.short_of_disk) {
-    threshold = std::max(kLogBytesWhenQuiet, instance_->machine->memory_bytes() / kStateShareWhenQuiet);
+    const std::size_t least = context_.short_of_disk ? kLogBytesWhenShort : kLogBytesWhenQuiet;
+    threshold = std::max(least, instance_->machine->memory_bytes() / kStateShareWhenQuiet);
   }
   threshold = std::min(threshold, kLogBytesBeforeCheckpoint);
   if (gone || raft_.applied_index() < base_.index) return false;

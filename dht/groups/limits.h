@@ -56,7 +56,8 @@ inline constexpr std::size_t kSnapshotsInMax = 2;
 // Both sides give up a snapshot without progress after this time.
 inline constexpr Duration kSnapshotTimeout = seconds(4);
 inline constexpr Duration kPieceTimeout = seconds(3);
-inline constexpr std::size_t kCheckpointsAtOnce = 4;
+// Checkpoints that are written together share the syncs of the log, and the commits of the file system's journal.
+inline constexpr std::size_t kCheckpointsAtOnce = 16;
 // A period is quiet if there are fewer commands than this, and fewer bytes of commands.
 inline constexpr Duration kQuietPeriod = seconds(10);
 inline constexpr std::size_t kQuietCommands = 100, kQuietBytes = 1 * kMiB;

@@ -154,6 +154,8 @@ TEST_CASE("the other nodes report why a node has given up its disk") {
   const AccessKeyText key = sim::start_cluster(world, plan);
   world.run_for(seconds(10));
   world.machine(3).keep_running(std::chrono::hours(1));
+  // A node at rest does not probe its disk.
+  world.machine(3).env().stay_awake(seconds(60));
   // Unlike a failed write to the log, this does not end the process at once.
   REQUIRE(world.run(world.machine(3), [](Env& env) { return env.disk().remove("data/chunks/STORE"); }).ok());
   world.run_for(seconds(60));
