@@ -17,9 +17,10 @@ inline constexpr std::size_t kUrgentFrameBytes = 64 * kKiB;
 inline constexpr std::size_t kBacklogBytes = 2 * kMiB, kPeerQueueBytes = 32 * kMiB;
 // Frames in flight to one peer.
 inline constexpr std::size_t kPeerCallsMax = 4;
-// Appends and their acknowledgements are sent without a response for so long after the peer has last responded, and
-// only while its connection has less queued than this.
+// Appends and their acknowledgements are sent without a response for so long after the peer has last responded, or
+// for so many frames if that takes longer, and only while its connection has less queued than this.
 inline constexpr Duration kUnansweredTime = milliseconds(100);
+inline constexpr unsigned kUnansweredFrames = 16;
 inline constexpr std::size_t kUnansweredQueueBytes = 64 * kKiB;
 inline constexpr Duration kUrgentSendTimeout = seconds(3);
 inline constexpr Duration kSendTimeout = seconds(10);

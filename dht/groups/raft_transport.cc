@@ -56,12 +56,14 @@ void RaftTransport::drop_oldest(Queue& queue) {
 
 template <class Method>
 bool RaftTransport::send_unanswered(const NodeId& node, Queue& queue) {
-  if (env_.now() >= queue.unanswered_until || queue.bytes > kUrgentFrameBytes) return false;
+  if (queue.bytes > kUrgentFrameBytes || (queue.unanswered_left == 0 && env_.now() >= queue.unanswered_until))
+    return false;
   net::Channel* channel = peers_.connected(node, net::purpose_of(Method::kInfo));
   if (!channel || channel->queued_bytes() >= kUnansweredQueueBytes) return false;
   // It must not overtake a call that waits for space.
   if (!channel->has_space(queue.bytes, Method::kInfo.priority)) return false;
   if (!std::ranges::all_of(queue.messages, is_replication)) return false;
+  if (queue.unanswered_left > 0) --queue.unanswered_left;
   net::SendRaftMessagesRequest request;
   Buffer payload = pack(queue, kUrgentFrameBytes, request);
   if (!channel->notify<Method>(request, std::move(payload)).ok()) lost_.add();
@@ -119,6 +121,7 @@ Task<Status> RaftTransport::send_frame(net::Target to, Queue& queue, std::size_t
   const net::CallOptions options(timeout, pack(queue, bytes_max, request));
   for (unsigned tries = 1;; ++tries) {
     auto reply = co_await peers_.call<Method>(to, request, options);
+    queue.unanswered_left = reply.ok() ? kUnansweredFrames : 0;
     if (reply.ok()) {
       queue.unanswered_until = env_.now() + kUnansweredTime;
       on_answer_(to.id, reply->response);

@@ -49,7 +49,8 @@ class RaftTransport {
     std::deque<raft::Message> messages;
     std::size_t bytes = 0;
     std::size_t calls = 0;
-    Instant unanswered_until{};  // frames need no response until then
+    Instant unanswered_until{};    // frames need no response until then
+    unsigned unanswered_left = 0;  // nor do so many
   };
   struct PeerQueues {
     std::array<Queue, 2> lanes;
