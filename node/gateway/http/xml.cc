@@ -238,10 +238,10 @@ void escape_xml(std::string_view text, std::string& out) {
     for (std::size_t c = 0; c < special.size(); ++c) special[c] = c < ' ' || kNamed.find(char(c)) != kNamed.npos;
     return special;
   }();
-  auto special = [](char c) { return kSpecial[static_cast<unsigned char>(c)]; };
   while (true) {
-    const auto plain = static_cast<std::size_t>(std::ranges::find_if(text, special) - text.begin());
-    out.append(text.substr(0, plain));
+    std::size_t plain = 0;
+    while (plain < text.size() && !kSpecial[static_cast<unsigned char>(text[plain])]) ++plain;
+    out.append(text.data(), plain);
     if (plain == text.size()) return;
     const char c = text[plain];
     text.remove_prefix(plain + 1);

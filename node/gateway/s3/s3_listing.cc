@@ -283,28 +283,39 @@ Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& request, std::string b
   co_return found;
 }
 
-// `text` is for reuse.
-void write_content(XmlWriter& xml, const node::ObjectRow& object, std::string& text) {
-  append_etag(object, text.assign("\""));
-  xml.add("ETag", text.append("\"")).add("StorageClass", storage_class_of(object));
-  xml.add("Size", std::to_string(object_size(object)));
+// Listings have thousands of these elements, so they are written as text.
+void append_modified(node::FileTime time, std::string& xml) {
+  http::append_iso_date(time, xml.append("<LastModified>"));
+  xml.append("</LastModified>");
+}
+
+// `etag` is for reuse.
+void append_content(const node::ObjectRow& object, std::string& etag, std::string& xml) {
+  etag.clear();
+  append_etag(object, etag);
+  escape_xml(etag, xml.append("<ETag>&quot;"));
+  escape_xml(storage_class_of(object), xml.append("&quot;</ETag><StorageClass>"));
+  xml.append("</StorageClass><Size>").append(std::to_string(object_size(object))).append("</Size>");
 }
 
 void write_rows(XmlWriter& xml, const S3Request& request, const ListQuery& query, const ObjectRows& found,
                 node::ObjectRow::Kind kind) {
-  std::string text;
+  const bool are_prefixes = kind == node::ObjectRow::Kind::prefix;
+  std::string begin = are_prefixes ? "<CommonPrefixes><Prefix>" : "<Contents><Key>", text, encoded, etag;
+  escape_xml(written(query, found.base), begin);
   for (const node::ObjectRow& row : found.rows) {
     if (row.kind != kind) continue;
-    text.assign(found.base).append(row.key);
-    if (query.encoded) text = written(query, text);
-    if (kind == node::ObjectRow::Kind::prefix) {
-      xml.open("CommonPrefixes").add("Prefix", text).close();
+    if (query.encoded) encoded = uri_encode(row.key, Slashes::keep);
+    escape_xml(query.encoded ? encoded : row.key, text.assign(begin));
+    if (are_prefixes) {
+      xml.add_xml(text.append("</Prefix></CommonPrefixes>"));
       continue;
     }
-    xml.open("Contents").add("Key", text).add("LastModified", iso_date(row.modified));
-    write_content(xml, row, text);
+    append_modified(row.modified, text.append("</Key>"));
+    append_content(row, etag, text);
+    xml.add_xml(text);
     if (query.owner) add_owner(xml.open("Owner"), request, row.uid).close();
-    xml.close();
+    xml.add_xml("</Contents>");
   }
 }
 
@@ -313,9 +324,10 @@ void write_key(XmlWriter& xml, const S3Request& request, const ListQuery& query,
   const bool marker = query.versions && is_delete_marker(inode);
   xml.open(marker ? "DeleteMarker" : query.versions ? "Version" : "Contents").add("Key", written(query, found.key));
   if (query.versions) xml.add("VersionId", version_id_of(inode)).add("IsLatest", found.latest ? "true" : "false");
-  xml.add("LastModified", iso_date(inode.attributes.modified));
-  std::string text;
-  if (!marker) write_content(xml, node::ObjectRow::of(found.key, inode), text);
+  std::string text, etag;
+  append_modified(inode.attributes.modified, text);
+  if (!marker) append_content(node::ObjectRow::of(found.key, inode), etag, text);
+  xml.add_xml(text);
   if (query.owner) add_owner(xml.open("Owner"), request, inode.attributes.uid).close();
   xml.close();
 }

@@ -3,6 +3,7 @@
 #include <deque>
 
 #include "node/model/protocol/object_row.h"
+#include "node/model/schema/entry_head.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/object_places.h"
 #include "node/server/namespace/tree_transaction.h"
@@ -88,6 +89,7 @@ class ObjectWalk {
   bool late_ = false;
   // While set, the first row is not added, but noted here, and ends the walk.
   std::optional<ObjectRow::Kind>* probe_ = nullptr;
+  bool probes_files_ = false;  // the keys of directories themselves are left out, which saves decoding their headers
 };
 
 Task<ObjectPage> ObjectWalk::run() {
@@ -144,7 +146,7 @@ Status ObjectWalk::take_marker(const Level& level, ByteView value, Markers& mark
   if (kind == RecordKind::part) markers.part.header = record.version;
   if (kind == RecordKind::fork) markers.part.fork = record.version;
   // The others describe the directory's own key.
-  if (!level.from.empty()) return Status();
+  if (!level.from.empty() || probes_files_) return Status();
   if (kind == RecordKind::header) {
     ASSIGN_OR_RETURN(markers.header, decode_record<DirectoryHeader>(value));
     if (std::ranges::count(markers.header->attributes.xattrs, kImpliedAttribute, &Xattr::name) > 0)
@@ -207,7 +209,7 @@ Task<Status> ObjectWalk::seek_from(Level& level, std::string_view prefix) {
 
 Status ObjectWalk::take_entry(Level& level, ByteView value) {
   const std::string_view name = name_at(*level.cursor);
-  const Result<Entry> entry = decode_entry(value);
+  const Result<EntryHead> entry = EntryHead::of(value);
   if (!entry.ok()) return entry.error();
   const bool passed = name < level.from;
   if (entry->kind == EntryKind::directory && is_natural(name) && !(passed && keys_precede(name, level.from))) {
@@ -217,8 +219,14 @@ Status ObjectWalk::take_entry(Level& level, ByteView value) {
   if (passed) return Status();
   advanced_ = true;
   if (entry->type != FileType::regular || !is_natural(name)) return Status();
-  if (!entry->inode || entry->inode->lease) return Code::unsupported;
-  add(ObjectRow::of(name, *entry->inode));
+  if (probe_) {
+    add(ObjectRow());
+    return Status();
+  }
+  Entry whole;
+  RETURN_IF_ERROR(decode_entry_into(value, whole));
+  if (!whole.inode || whole.inode->lease) return Code::unsupported;
+  add(ObjectRow::of(name, *whole.inode));
   return Status();
 }
 
@@ -288,7 +296,14 @@ Task<Status> ObjectWalk::descend(std::size_t depth, std::string_view name, Id di
 Task<Status> ObjectWalk::group(Id directory) {
   std::optional<ObjectRow::Kind> first;
   probe_ = &first;
+  probes_files_ = true;
   CO_RETURN_IF_ERROR(co_await walk(1, directory, std::string_view()));
+  probes_files_ = false;
+  if (first != ObjectRow::Kind::object) {
+    first.reset();
+    page_.end = PageEnd::complete;
+    CO_RETURN_IF_ERROR(co_await walk(1, directory, std::string_view()));
+  }
   probe_ = nullptr;
   if (std::exchange(page_.end, PageEnd::complete) == PageEnd::complete) co_return Status();
   if (first == ObjectRow::Kind::object) {
