@@ -67,6 +67,7 @@ Status validate(const Batch& batch) {
     if (condition.end.size() > kRecordNameMax) return Error(Code::invalid_argument, "end of a range too long");
   }
   std::vector<const Key*> written;
+  written.reserve(batch.writes.size());
   for (const Write& write : batch.writes) {
     if (write.key.name.size() > kRecordNameMax) return Error(Code::invalid_argument, "record name too long");
     if (write.value && write.value->size() > kRecordValueMax) return Error(Code::too_large, "record value too large");

@@ -95,6 +95,24 @@ std::optional<std::int64_t> parse_iso_date(std::string_view text) {
   return parsed(whole, "%Y-%m-%dT%H:%M:%SZ");
 }
 
-std::optional<std::int64_t> parse_basic_date(std::string_view text) { return parsed(text, "%Y%m%dT%H%M%SZ"); }
+// Each signed request has one.
+std::optional<std::int64_t> parse_basic_date(std::string_view text) {
+  if (text.size() != 16 || text[8] != 'T' || text[15] != 'Z') return std::nullopt;
+  bool digits = true;
+  auto number = [&digits, text](std::size_t at, std::size_t count) {
+    unsigned value = 0;
+    for (const char c : text.substr(at, count)) {
+      digits = digits && c >= '0' && c <= '9';
+      value = value * 10 + static_cast<unsigned>(c & 0xf);
+    }
+    return value;
+  };
+  const std::chrono::year_month_day date(std::chrono::year(static_cast<int>(number(0, 4))),
+                                         std::chrono::month(number(4, 2)), std::chrono::day(number(6, 2)));
+  const unsigned hour = number(9, 2), minute = number(11, 2), second = number(13, 2);
+  if (!digits || !date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
+  const std::chrono::sys_seconds midnight = std::chrono::sys_days(date);
+  return midnight.time_since_epoch().count() + (hour * 60 + minute) * 60 + second;
+}
 
 }  // namespace vnetfs::http

@@ -61,8 +61,7 @@ class PathWalk {
       if (response.steps.size() == kPathStepsMax || !step.entry || step.entry->kind != EntryKind::directory) break;
       directory = step.entry->id;
       if (!holds(directory)) break;
-      const CachedRead part = get(directory, RecordKind::part);
-      const dht::PackedRecord* header = certain(part);
+      const dht::PackedRecord* header = part_of(directory);
       if (header == nullptr) continue;
       const auto decoded = decode_record<PartHeader>(header->value());
       if (decoded.ok() && decoded->plain) step.part_version = header->version();
@@ -111,11 +110,17 @@ class PathWalk {
     return read;
   }
 
+  // Null unless it is certain.
+  const dht::PackedRecord* part_of(const Id& directory) {
+    if (std::exchange(part_directory_, directory) != directory) part_ = get(directory, RecordKind::part);
+    return certain(part_);
+  }
+
   // False if the answer is not certain.
   bool read_step(const Id& directory, std::string_view name, PathStep& step) {
     step.entry.reset();
     // A directory that was split has no header here: its entries may be elsewhere.
-    if (!certain(get(directory, RecordKind::part))) return false;
+    if (part_of(directory) == nullptr) return false;
     entry_ = get(directory, RecordKind::entry, as_bytes(name));
     // A client may have the entry in its buffer.
     if (certainly_absent(entry_) && certainly_absent(get(directory, RecordKind::write_lease))) return true;
@@ -147,6 +152,8 @@ class PathWalk {
   dht::Version confirmed_;
   dht::Key key_;      // that was read last
   CachedRead entry_;  // the same of entries
+  CachedRead part_;   // and of the headers of parts
+  std::optional<Id> part_directory_;
   std::optional<dht::Key> missed_;
 };
 

@@ -150,6 +150,7 @@ TEST_CASE("checksums match their published test values") {
 TEST_CASE("dates are written and read in the formats of HTTP and S3") {
   constexpr std::int64_t kNs = kExampleTime * 1'000'000'000 + 5'000'000;
   EXPECT_EQ(http_date(kNs), "Fri, 24 May 2013 00:00:00 GMT");
+  EXPECT_EQ(http_date(1'709'251'199'999'999'999), "Thu, 29 Feb 2024 23:59:59 GMT");
   EXPECT_EQ(iso_date(kNs), "2013-05-24T00:00:00.005Z");
   EXPECT_EQ(iso_date(-1), "1969-12-31T23:59:59.999Z");
   EXPECT_EQ(iso_date(INT64_MAX), "2262-04-11T23:47:16.854Z");
