@@ -23,7 +23,9 @@ namespace vnetfs {
 namespace {
 std::size_t pool_threads(const RealOptions& options) {
   if (options.pool_threads > 0) return options.pool_threads;
-  return std::max<std::size_t>(std::thread::hardware_concurrency(), 1);
+  // With fewer, a short job would often wait behind the hashing of whole chunks.
+  constexpr std::size_t kPoolThreadsMin = 4;
+  return std::max<std::size_t>(std::thread::hardware_concurrency(), kPoolThreadsMin);
 }
 
 // The time in which the thread was preempted must not count. Asking for its processor time takes a system call, so

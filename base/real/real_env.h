@@ -19,7 +19,7 @@ struct RealOptions {
   LogSink* log_sink = nullptr;  // must outlive the Env; null: text to stderr
   LogLevel log_level = LogLevel::info;
   std::size_t disk_threads = 16;       // started on demand; measurements: base/README.md
-  std::size_t pool_threads = 0;        // 0: one per core
+  std::size_t pool_threads = 0;        // 0: one per core, and at least four
   SharedListener* listener = nullptr;  // if set, Network::listen() accepts from it instead of opening one; not owned
 
   RealOptions() {}
