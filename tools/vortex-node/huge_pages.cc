@@ -7,8 +7,11 @@
 #include <array>
 #include <atomic>
 #include <cstddef>
+#include <ctime>
 #include <string>
+#include <utility>
 
+#include "base/block_allocator.h"
 #include "base/limits.h"
 #include "base/real/process_memory.h"
 
@@ -27,6 +30,8 @@ constexpr int kIdleSeconds = 3;
 constexpr std::size_t kSpareBytesMax = 160 * kMiB;
 // For so long after it had more, a process does without huge pages.
 constexpr int kFrugalSeconds = 120;
+// Processor time in a second up to which a process has no work.
+constexpr std::clock_t kIdleTimeMax = CLOCKS_PER_SEC / 30;
 // Each region is larger than the previous one. Memory beyond the last one comes in small pages.
 constexpr std::size_t kRegionsMax = 256;
 
@@ -94,6 +99,18 @@ void enable_huge_pages() {
 void restart_allocator_thread() {
   bool enable = true;
   if (mallctl) mallctl("background_thread", nullptr, nullptr, &enable, sizeof(enable));
+}
+
+void release_memory_after_work() {
+  static std::clock_t before = 0;
+  static bool has_worked = false;
+  const std::clock_t now = std::clock();
+  const bool works = now - std::exchange(before, now) > kIdleTimeMax;
+  if (!std::exchange(has_worked, works) || works) return;
+  // The first call spares the blocks that were used recently.
+  free_unused_blocks();
+  free_unused_blocks();
+  if (mallctl) release_spare_pages();
 }
 
 void adapt_huge_pages() {

@@ -170,6 +170,7 @@ Task<void> manage_memory(Env& env) {
   Status slept;
   while (slept.ok()) {
     adapt_huge_pages();
+    release_memory_after_work();
     slept = co_await routine_pause(env, seconds(1));
   }
 }
