@@ -34,36 +34,36 @@ struct CostedRequest {
 };
 
 const std::vector<CostedRequest> kCostedRequests = {
-    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 710, 18}},
-    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 810, 19}},
-    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 3, 24, 970, 19}},
-    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 2020, 26}},
-    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1860, 790}},
-    {"PUT 256 KiB, existing key", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 2030, 790}},
-    {"PUT 256 KiB, new prefix", "PUT", "/own/large-#/data", 256 * kKiB, {5, 19, 1, 6, 72, 2220, 790}},
-    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 0, 4, 350, 6}},
-    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 330, 1}},
-    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 0, 4, 430, 1}, true},
-    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 20, 800, 5}},
-    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 3, 24, 1340, 7}},
-    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 3, 24, 4810, 16}},
+    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 590, 18}},
+    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 660, 19}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 3, 24, 810, 19}},
+    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1730, 26}},
+    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1670, 790}},
+    {"PUT 256 KiB, existing key", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1790, 790}},
+    {"PUT 256 KiB, new prefix", "PUT", "/own/large-#/data", 256 * kKiB, {5, 19, 1, 6, 72, 1960, 790}},
+    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 0, 4, 240, 6}},
+    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 230, 1}},
+    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 0, 4, 320, 1}, true},
+    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 20, 650, 5}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 3, 24, 1100, 7}},
+    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 3, 24, 4020, 16}},
 };
 
 // There are few of each, so their median may include the syncs of a checkpoint.
 const std::vector<CostedRequest> kCostedListings = {
-    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 3, 24, 2150, 42}},
-    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 3, 24, 4530, 45}},
-    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 3, 24, 3680, 12}},
+    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 3, 24, 1130, 42}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 3, 24, 2500, 45}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 3, 24, 1020, 12}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
-    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 760, 18}},
-    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 1200, 30}},
-    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 1100, 29}},
-    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1970, 26}},
-    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 24, 1110, 16}},
-    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 540, 1}, true},
-    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 3, 24, 1480, 8}},
+    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 630, 18}},
+    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 990, 30}},
+    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 900, 29}},
+    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1680, 26}},
+    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 24, 900, 16}},
+    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 410, 1}, true},
+    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 3, 24, 1140, 8}},
 };
 
 std::uint64_t allocations_so_far() {
@@ -118,9 +118,7 @@ Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& 
   for (std::size_t number = 0; number < requests; ++number) {
     CO_ASSIGN_OR_RETURN(all.emplace_back(), co_await costs_of(env, world, s3, kind, number));
   }
-  // With tiny buffers and caches, most requests read or write tables.
-  const std::size_t checked = world.buggified().empty() ? kCostNames.size() : 3;
-  for (std::size_t i = 0; i < checked; ++i) {
+  for (std::size_t i = 0; i < kCostNames.size(); ++i) {
     std::ranges::sort(all, {}, [i](const Costs& costs) { return costs[i]; });
     const std::uint64_t median = all[all.size() / 2][i];
     const std::string name = kind.name + ": " + kCostNames[i];
@@ -206,14 +204,14 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
   CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
   for (const CostedRequest& kind : kCostedWithVersions)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
-  // Tiny buffers make the nodes write tables meanwhile.
-  for (const std::size_t size : kHashedSizes)
-    if (run.world().buggified().empty()) CO_RETURN_IF_ERROR(co_await check_passes(run, env, s3, size, exceeded));
+  for (const std::size_t size : kHashedSizes) CO_RETURN_IF_ERROR(co_await check_passes(run, env, s3, size, exceeded));
   co_return exceeded.empty() ? Status() : features::violation(exceeded);
 }
 
 void s3_costs(Run& run) {
   WorldOptions options;
+  // With tiny buffers and caches, most requests would read or write tables.
+  options.ordinary_settings = true;
   const Delay instant{microseconds(1), Duration(0), 0, Duration(0)};
   options.network.latency = {kCostsLatency, Duration(0), 0, Duration(0)};
   options.network.read_splits = 0;
@@ -227,6 +225,33 @@ void s3_costs(Run& run) {
 
 const Registration s3_costs_registration("s3-costs", "no request of S3 needs more messages or commits than it should",
                                          s3_costs);
+
+Task<Status> check_repair_passes(Run& run, Env& env, S3Client& s3) {
+  std::string body(16 * kMiB, 0);
+  env.random().fill(MutableBytes(reinterpret_cast<std::uint8_t*>(body.data()), body.size()));
+  for (std::size_t at = 0; at < body.size(); at += kMiB)
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/" + std::to_string(at), body.substr(at, kMiB)));
+  const HashedBytes before = hashed_bytes();
+  Machine& lost = run.world().machine(4);
+  run.world().after(Duration(0), [&lost] { lost.kill(); });
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(90)));
+  const HashedBytes after = hashed_bytes();
+  run.measure("KiB of SHA-256", (after.sha256 - before.sha256) / kKiB);
+  run.measure("KiB of XXH3", (after.xxh3 - before.xxh3) / kKiB);
+  if (after.xxh3 - before.xxh3 < body.size() / 2) co_return features::violation("too little was repaired");
+  co_return after.sha256 - before.sha256 < kMiB ? Status() : features::violation("repair has hashed chunks again");
+}
+
+void repair_costs(Run& run) {
+  WorldOptions options;
+  options.ordinary_settings = true;
+  run.make_world(options);
+  run_in_bucket(run, std::bind_front(check_repair_passes, std::ref(run)), nullptr,
+                {.nodes = 4, .rereplicate_after = seconds(10)});
+}
+
+const Registration repair_costs_registration("repair-costs", "repair does not hash what a member has hashed",
+                                             repair_costs);
 
 }  // namespace
 
