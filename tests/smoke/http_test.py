@@ -219,7 +219,7 @@ def guesses_at_all_threads(s3):
     def guess(number):
         connection = http.client.HTTPConnection(s3.address, source_address=("127.0.0.9", 0))
         with contextlib.closing(connection):
-            connection.request("GET", "/photos/", headers={"Authorization": "Basic " + base64.b64encode(b"nobody:%d" % number).decode()})
+            connection.request("GET", "/photos/", headers={"Authorization": "Basic " + base64.b64encode(b"unknown:%d" % number).decode()})
             return connection.getresponse().status
 
     # Each thread by itself would check 32.
