@@ -89,6 +89,8 @@ Task<Status> Replicas::remove(GroupId id) {
   if (!dropped.ok()) tasks_.spawn(discard_records(id, context_.log->end()));
   while (group->checkpointing || group->installing)
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kStatePollPeriod));
+  if (context_.env.buggify("groups: the removal of a replica ends late"))
+    CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, seconds(1)));
   std::shared_ptr<Instance> instance = group->instance();
   group.reset();
   if (context_.listener) context_.listener->left(id);

@@ -356,6 +356,8 @@ std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> Metadata:
 }
 
 void Metadata::left(dht::groups::GroupId group) {
+  // The removal has taken so long that this node has a new replica, which may even be the leader.
+  if (host_->machine(group)) return changed(group);
   if (jobs_) jobs_->leadership_changed(group, false);
   // In the ring topology, this node may never learn a later location. Its redirects must not name it as a member.
   if (const net::PartitionLocation* known = table_.find(group)) {
