@@ -259,7 +259,10 @@ Task<Status> check_no_snapshots(node::ClientParts& client, std::string directory
 Task<Result<bool>> move_to(VersionedTree& tree, std::string from, std::string to, bool overwrite,
                            node::Precondition only_if) {
   node::ClientParts& client = tree.client();
-  Status moved = co_await tree.rename(from, to, node::RenameMode::no_replace, only_if);
+  Status moved = Code::exists;
+  // An attempt would show this, too. But after a lost connection, its refusal would be an unknown outcome.
+  const auto present = co_await tree.stat(to, false);
+  if (!overwrite || !present.ok()) moved = co_await tree.rename(from, to, node::RenameMode::no_replace, only_if);
   if (moved.ok()) co_return false;
   if (!moved.is(Code::exists) || !overwrite) co_return moved.error();
   // A file replaces another one in a single step.
