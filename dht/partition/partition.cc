@@ -233,9 +233,9 @@ void Partition::note_all_changed() {
 }
 
 std::optional<ReadResult> Partition::get_cached(const Key& key) const {
-  RecordLookup lookup(records_.view(), key);
-  if (!lookup.ready()) return std::nullopt;
-  return ReadResult{lookup.record(), foreign_writer(key)};
+  std::optional<PackedRecordPtr> record = records_.find_cached(key);
+  if (!record) return std::nullopt;
+  return ReadResult{std::move(*record), foreign_writer(key)};
 }
 
 std::optional<TransactionId> Partition::foreign_writer(const Key& key) const {

@@ -12,7 +12,8 @@ namespace {
 constexpr std::size_t kConditionsTried = 8;
 }  // namespace
 
-PriorReader::PriorReader(const Partition& state, const Command& command) : state_(state), purged_(command.keys) {
+PriorReader::PriorReader(const Partition& state, const Command& command, Source source)
+    : state_(state), source_(source), purged_(command.keys) {
   if (has_batch(command.kind)) conditions_ = command.batch.conditions;
   if (command.kind == CommandKind::batch) writes_ = command.batch.writes;
   if (command.commit && (command.kind == CommandKind::decide || command.kind == CommandKind::resolve)) {
@@ -70,15 +71,27 @@ void PriorReader::violated(PackedRecordPtr found, const TableList& tables) {
   need_value(prior_.found, tables);
 }
 
+std::optional<PriorReader::Found> PriorReader::look_up(const Key& key) {
+  const RecordTree& records = state_.records();
+  if (!lookup_ && source_ == Source::any) {
+    if (auto record = records.find_cached(key))
+      return Found{*record, *record && (*record)->in_file() ? records.view().tables : nullptr};
+  }
+  if (!lookup_) lookup_.emplace(records.view(), key);
+  if (!lookup_->ready()) return std::nullopt;
+  Found found{lookup_->record(), lookup_->tables()};
+  lookup_.reset();
+  return found;
+}
+
 bool PriorReader::check_record(const Condition& condition) {
-  if (!lookup_) lookup_.emplace(state_.records().view(), condition.key);
-  if (!lookup_->ready()) return false;
-  const PackedRecordPtr record = lookup_->record();
+  const std::optional<Found> found = look_up(condition.key);
+  if (!found) return false;
+  const PackedRecordPtr& record = found->record;
   const Version version = record ? record->version() : 0;
   const bool met = condition.must == Must::exist ? version != 0 : version == condition.version;
-  if (!met) violated(record, lookup_->tables());
+  if (!met) violated(record, found->tables);
   if (!(record && record->in_file())) known_[checked_] = record;
-  lookup_.reset();
   return true;
 }
 
@@ -105,11 +118,10 @@ bool PriorReader::find_replaced(const Key& key) {
     prior_.replaced.push_back(*known_[i]);
     return true;
   }
-  if (!lookup_) lookup_.emplace(state_.records().view(), key);
-  if (!lookup_->ready()) return false;
-  prior_.replaced.push_back(lookup_->record());
-  if (state_.summarizer().applies_to(key.name)) need_value(prior_.replaced.back(), lookup_->tables());
-  lookup_.reset();
+  std::optional<Found> found = look_up(key);
+  if (!found) return false;
+  prior_.replaced.push_back(std::move(found->record));
+  if (state_.summarizer().applies_to(key.name)) need_value(prior_.replaced.back(), found->tables);
   return true;
 }
 

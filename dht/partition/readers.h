@@ -12,13 +12,22 @@ namespace vnetfs::dht {
 // The partition and the command must outlive it. The result holds only if no command is applied meanwhile.
 class PriorReader {
  public:
-  PriorReader(const Partition& state, const Command& command);
+  enum class Source {
+    any,
+    blocks,  // not the results of recent look-ups, which do not show that the records can be read again
+  };
+  PriorReader(const Partition& state, const Command& command, Source source = Source::any);
 
   bool ready();
   Task<Status> fetch(Env& env);
   Prior take() { return std::move(prior_); }
 
  private:
+  struct Found {
+    PackedRecordPtr record;
+    TableList tables;  // if its value is in a file
+  };
+  std::optional<Found> look_up(const Key& key);
   bool check_record(const Condition& condition);
   bool check_range(const Condition& condition);
   bool find_replaced(const Key& key);
@@ -27,6 +36,7 @@ class PriorReader {
   void violated(PackedRecordPtr found, const TableList& tables);
 
   const Partition& state_;
+  const Source source_;
   std::span<const Condition> conditions_;
   std::span<const Write> writes_;
   std::span<const Key> purged_;  // whose histories are not complete yet

@@ -163,7 +163,7 @@ bool RecordsServer::may_be_unreadable(PartitionNumber partition, const Command& 
   if (!leading || !(leading->alone || machine(partition)->damage())) return false;
   const Partition& state = machine(partition)->state();
   if (state.records().view().tables->empty()) return false;
-  PriorReader reader(state, command);
+  PriorReader reader(state, command, PriorReader::Source::blocks);
   return command.kind == CommandKind::prepare || !reader.ready() || reader.take().failed;
 }
 

@@ -29,6 +29,7 @@ void RecordTree::put(PackedRecordPtr record, const PackedRecord* replaced) {
   if (!record->deleted()) totals_.add(record->view());
   if (!replaced && would_overwrite_purge(record->sort_key())) preserve();
   gaps_->note_change(*record);
+  recent_.note_change(record);
   view_.buffers.front().put(std::move(record));
 }
 
@@ -80,6 +81,7 @@ void RecordTree::replace(std::size_t buffers, std::span<const TablePtr> tables, 
   if (merged) list.insert(place, std::move(merged));
   view_.tables = std::make_shared<const std::vector<TablePtr>>(std::move(list));
   view_.complete_after = std::max(view_.complete_after, dropped);
+  recent_.clear();
 }
 
 void RecordTree::restore(RecordTotals totals, std::vector<TablePtr> tables, Version complete_after) {
@@ -87,6 +89,15 @@ void RecordTree::restore(RecordTotals totals, std::vector<TablePtr> tables, Vers
   totals_ = totals;
   view_.tables = std::make_shared<const std::vector<TablePtr>>(std::move(tables));
   view_.complete_after = complete_after;
+}
+
+std::optional<PackedRecordPtr> RecordTree::find_cached(const KeyView& key) const {
+  const SortKey sort_key(key);
+  if (const PackedRecordPtr* known = recent_.find(sort_key.view())) return *known;
+  RecordLookup lookup(view_, key);
+  if (!lookup.ready()) return std::nullopt;
+  recent_.add(sort_key.view(), lookup.record());
+  return lookup.record();
 }
 
 std::unique_ptr<RecordCursor> RecordTree::scan(const Id& partition_key, ByteView from, ByteView end) const {

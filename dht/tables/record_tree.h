@@ -4,9 +4,11 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
+#include "dht/tables/recent_records.h"
 #include "dht/tables/record_view.h"
 
 namespace vnetfs::dht {
@@ -40,6 +42,9 @@ class RecordTree {
   void purge(ByteView sort_key, Version version, std::uint64_t bytes);
 
   const RecordView& view() const { return view_; }
+  // The present record, which is null if there is none. Nothing if that would need the disk. Its value may be in a file
+  // of the tables of view().
+  std::optional<PackedRecordPtr> find_cached(const KeyView& key) const;
   // The present records with this partition key and a name in [from, end).
   std::unique_ptr<RecordCursor> scan(const Id& partition_key, ByteView from, ByteView end) const;
   // The same with a cursor that is used again. It may be null, or be from scan() of any tree. `end` is not empty.
@@ -77,6 +82,7 @@ class RecordTree {
     bool unpreserved = false;  // there was one since preserve()
   } purges_;
   std::shared_ptr<Gaps> gaps_ = std::make_shared<Gaps>();  // shared with cursors
+  mutable RecentRecords recent_;  // cleared when the tables change, since values move to other files
 };
 
 }  // namespace vnetfs::dht

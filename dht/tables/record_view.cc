@@ -25,7 +25,14 @@ ByteView end_of_names(Section section) {
 
 }  // namespace
 
+namespace {
+constinit thread_local std::uint64_t lookups_here = 0;
+}  // namespace
+
+std::uint64_t record_lookups() { return lookups_here; }
+
 RecordLookup::RecordLookup(const RecordView& view, const KeyView& key, Caching caching) : caching_(caching), end_(key) {
+  ++lookups_here;
   if (key.name.size() > kRecordNameMax) return;
   const ByteView sort_key = end_.view();
   for (const RecordMap& buffer : view.buffers) {

@@ -50,6 +50,9 @@ class RecordLookup {
   std::optional<TableCursor> cursor_;
 };
 
+// The look-ups that the calling thread has begun so far. Tests count them.
+std::uint64_t record_lookups();
+
 // Replaces a location by the value. The record must be from these tables.
 Task<Result<PackedRecordPtr>> with_value(TableList tables, PackedRecordPtr record);
 // The present record with its value; null if there is none.
