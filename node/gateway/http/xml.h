@@ -44,6 +44,8 @@ class XmlWriter {
   XmlWriter& add_empty(const XmlName& name);
   // The length of what take() would return.
   std::size_t size() const { return text_.size(); }
+  // Makes room for so many more bytes.
+  void reserve(std::size_t bytes) { text_.reserve(text_.size() + bytes); }
   // What was written since the last call, for long documents.
   std::string take() { return std::exchange(text_, std::string()); }
   // Closes all open elements.

@@ -68,12 +68,14 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
 
 bool is_stored_header(std::string_view name) { return std::ranges::find(kStoredHeaders, name) != kStoredHeaders.end(); }
 
-std::string storage_class_of(const node::Inode& file) { return storage_class_of(node::ObjectRow::of("", file)); }
+std::string storage_class_of(const node::Inode& file) {
+  return std::string(storage_class_of(node::ObjectRow::of("", file)));
+}
 
-std::string storage_class_of(const node::ObjectRow& object) {
-  const std::string name(object.storage_class);
+std::string_view storage_class_of(const node::ObjectRow& object) {
   // Others can set any attribute of the file.
-  return name.empty() || !validate(node::ClassPolicy::always(name)).ok() ? std::string(kStandardClass) : name;
+  const std::string_view name = object.storage_class;
+  return name.empty() || !validate(node::ClassPolicy::always(std::string(name))).ok() ? kStandardClass : name;
 }
 
 void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute) {

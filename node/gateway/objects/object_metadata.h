@@ -20,7 +20,7 @@ bool is_stored_header(std::string_view name);
 inline constexpr std::string_view kStorageClassHeader = "x-amz-storage-class", kStandardClass = "STANDARD";
 // The class that a client or a lifecycle rule has given the object.
 std::string storage_class_of(const node::Inode& file);
-std::string storage_class_of(const node::ObjectRow& object);
+std::string_view storage_class_of(const node::ObjectRow& object);
 // The attributes for the headers of a request that are kept with an object, sorted by name. `too_large` if there are
 // too many, and `invalid_argument` if its tags are malformed.
 Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);

@@ -283,25 +283,27 @@ Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& request, std::string b
   co_return found;
 }
 
+constexpr std::size_t kUsualRowBytes = 256;
+
 // Listings have thousands of these elements, so they are written as text.
 void append_modified(node::FileTime time, std::string& xml) {
   http::append_iso_date(time, xml.append("<LastModified>"));
   xml.append("</LastModified>");
 }
 
-// `etag` is for reuse.
-void append_content(const node::ObjectRow& object, std::string& etag, std::string& xml) {
-  etag.clear();
-  append_etag(object, etag);
-  escape_xml(etag, xml.append("<ETag>&quot;"));
-  escape_xml(storage_class_of(object), xml.append("&quot;</ETag><StorageClass>"));
-  xml.append("</StorageClass><Size>").append(std::to_string(object_size(object))).append("</Size>");
+void append_content(const node::ObjectRow& object, std::string& xml) {
+  using namespace std::string_view_literals;
+  xml.append("<ETag>&quot;"sv);
+  if (object.etag.empty()) append_etag(object, xml);
+  escape_xml(object.etag, xml);
+  escape_xml(storage_class_of(object), xml.append("&quot;</ETag><StorageClass>"sv));
+  xml.append("</StorageClass><Size>"sv).append(std::to_string(object_size(object))).append("</Size>"sv);
 }
 
 void write_rows(XmlWriter& xml, const S3Request& request, const ListQuery& query, const ObjectRows& found,
                 node::ObjectRow::Kind kind) {
   const bool are_prefixes = kind == node::ObjectRow::Kind::prefix;
-  std::string begin = are_prefixes ? "<CommonPrefixes><Prefix>" : "<Contents><Key>", text, encoded, etag;
+  std::string begin = are_prefixes ? "<CommonPrefixes><Prefix>" : "<Contents><Key>", text, encoded;
   escape_xml(written(query, found.base), begin);
   for (const node::ObjectRow& row : found.rows) {
     if (row.kind != kind) continue;
@@ -312,7 +314,7 @@ void write_rows(XmlWriter& xml, const S3Request& request, const ListQuery& query
       continue;
     }
     append_modified(row.modified, text.append("</Key>"));
-    append_content(row, etag, text);
+    append_content(row, text);
     xml.add_xml(text);
     if (query.owner) add_owner(xml.open("Owner"), request, row.uid).close();
     xml.add_xml("</Contents>");
@@ -324,9 +326,9 @@ void write_key(XmlWriter& xml, const S3Request& request, const ListQuery& query,
   const bool marker = query.versions && is_delete_marker(inode);
   xml.open(marker ? "DeleteMarker" : query.versions ? "Version" : "Contents").add("Key", written(query, found.key));
   if (query.versions) xml.add("VersionId", version_id_of(inode)).add("IsLatest", found.latest ? "true" : "false");
-  std::string text, etag;
+  std::string text;
   append_modified(inode.attributes.modified, text);
-  if (!marker) append_content(node::ObjectRow::of(found.key, inode), etag, text);
+  if (!marker) append_content(node::ObjectRow::of(found.key, inode), text);
   xml.add_xml(text);
   if (query.owner) add_owner(xml.open("Owner"), request, inode.attributes.uid).close();
   xml.close();
@@ -351,6 +353,7 @@ std::string list_xml(const S3Request& request, const ListQuery& query, const Fou
     xml.add("Marker", written(query, query.after));
     if (found.truncated && !query.delimiter.empty()) xml.add("NextMarker", written(query, found.last));
   }
+  xml.reserve(found.size() * kUsualRowBytes);
   write_rows(xml, request, query, found.first, node::ObjectRow::Kind::object);
   for (const ListedKey& key : found.keys) write_key(xml, request, query, key);
   write_rows(xml, request, query, found.first, node::ObjectRow::Kind::prefix);

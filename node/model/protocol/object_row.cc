@@ -1,6 +1,7 @@
 #include "node/model/protocol/object_row.h"
 
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/entry_views.h"
 
 namespace vnetfs::node {
 
@@ -15,6 +16,20 @@ void put_text(Encoder& encoder, std::string_view text, std::string_view rest = {
 std::string_view get_text(Decoder& decoder) { return as_text(decoder.take(decoder.get_varint())); }
 
 }  // namespace
+
+Result<ObjectRow> ObjectRow::of_entry(std::string_view key, ByteView entry) {
+  const std::optional<InodeView> inode = InodeView::in_entry(entry);
+  if (!inode || inode->has_lease) return Code::unsupported;
+  const AttributesView& attributes = inode->attributes;
+  ObjectRow row{.key = key, .size = inode->size, .modified = attributes.modified, .uid = attributes.uid};
+  row.inner_etag = inode->etag;
+  row.storage_class = attributes.xattrs.storage_class;
+  if (attributes.object) {
+    row.etag = attributes.object->etag.text;
+    row.encryption = attributes.object->encryption.text;
+  }
+  return row;
+}
 
 ObjectRow ObjectRow::of(std::string_view key, const Inode& object) {
   const Attributes& attributes = object.attributes;
@@ -39,6 +54,7 @@ void ObjectRow::append_to(ByteVector& rows, std::string_view base) const {
     put_text(encoder, from);
   }
   if (kind != Kind::object) return;
+  if (!encoded.empty()) return encoder.put_raw(encoded);
   encoder(size, modified, uid);
   for (const std::string_view text : {etag, encryption, storage_class}) put_text(encoder, text);
   if (etag.empty()) encoder(inner_etag);
@@ -55,9 +71,11 @@ Status read_rows(ByteView rows, std::vector<ObjectRow>& into) {
       row.from = get_text(decoder);
     }
     if (row.kind != ObjectRow::Kind::object) continue;
+    const ByteView rest = rows.last(decoder.left());
     decoder(row.size, row.modified, row.uid);
     for (std::string_view* text : {&row.etag, &row.encryption, &row.storage_class}) *text = get_text(decoder);
     if (row.etag.empty()) decoder(row.inner_etag);
+    row.encoded = rest.first(rest.size() - decoder.left());
   }
   return decoder.ok() ? Status() : Error(Code::bad_message, "a row of the listing is malformed");
 }

@@ -8,7 +8,7 @@
 
 namespace vnetfs::node {
 
-// Its texts belong to the page or the inode that it was made from.
+// Its texts belong to the page, the inode or the entry that it was made from.
 struct ObjectRow {
   enum class Kind : std::uint8_t {
     object,
@@ -26,8 +26,13 @@ struct ObjectRow {
   // Of an unread directory: its id, and the least of its keys that is wanted, relative to it.
   Id directory;
   std::string_view from;
+  // Of an object that was read from a page: the encoding of all that follows its key.
+  ByteView encoded;
 
   static ObjectRow of(std::string_view key, const Inode& object);
+  // The same for the record of an entry, without a copy of its inode. `unsupported` unless the entry contains one, and
+  // that has no lease.
+  static Result<ObjectRow> of_entry(std::string_view key, ByteView entry);
   // Its key there is `base`, followed by `key`.
   void append_to(ByteVector& rows, std::string_view base = {}) const;
 };

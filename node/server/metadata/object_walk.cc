@@ -3,7 +3,7 @@
 #include <deque>
 
 #include "node/model/protocol/object_row.h"
-#include "node/model/schema/entry_head.h"
+#include "node/model/schema/entry_views.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/object_places.h"
 #include "node/server/namespace/tree_transaction.h"
@@ -223,10 +223,9 @@ Status ObjectWalk::take_entry(Level& level, ByteView value) {
     add(ObjectRow());
     return Status();
   }
-  Entry whole;
-  RETURN_IF_ERROR(decode_entry_into(value, whole));
-  if (!whole.inode || whole.inode->lease) return Code::unsupported;
-  add(ObjectRow::of(name, *whole.inode));
+  const Result<ObjectRow> row = ObjectRow::of_entry(name, value);
+  if (!row.ok()) return row.error();
+  add(*row);
   return Status();
 }
 

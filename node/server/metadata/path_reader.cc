@@ -5,6 +5,7 @@
 #include "base/bounded_tasks.h"
 #include "base/yield.h"
 #include "dht/partition/partition_machine.h"
+#include "node/model/schema/entry_views.h"
 #include "node/model/schema/write_lease.h"
 #include "node/server/metadata/object_walk.h"
 
@@ -32,6 +33,19 @@ bool certainly_absent(const CachedRead& read) { return read && !read->record && 
 bool is_header_in_root(const dht::PackedRecord& record, const std::string& name) {
   const auto header = decode_record<DirectoryHeader>(record.value());
   return header.ok() && header->parent == kRootDirectory && header->name == name;
+}
+
+Result<ByteVector> content_in(const dht::PackedRecord& record, const chunker::Etag& etag) {
+  SmallContent small;
+  RETURN_IF_ERROR(decode_record_into(record.value(), small));
+  if (small.etag != etag) return Code::stale;
+  return std::move(small.bytes);
+}
+
+// The tables keep the value, whatever happens to the file meanwhile.
+Task<Result<ByteVector>> load_content(dht::TableList tables, dht::PackedRecordPtr record, chunker::Etag etag) {
+  CO_ASSIGN_OR_RETURN(record, co_await dht::with_value(std::move(tables), std::move(record)));
+  co_return content_in(*record, etag);
 }
 
 // Reads a path at one instant, as far as that needs no disk.
@@ -71,14 +85,17 @@ class PathWalk {
 
   // `path`: names below the directory, without a slash in front.
   std::optional<CachedFile> read_file(Id directory, std::string_view path, bool content) {
-    PathStep step;
     for (std::size_t end = 0; end != path.npos; path.remove_prefix(end + 1)) {
       end = path.find('/');
       const std::string_view name = path.substr(0, end);
-      if (!check_name(name).ok() || !holds(directory) || !read_step(directory, name, step) || !step.entry) break;
-      if (end == path.npos) return take_file(directory, *step.entry, content);
-      if (step.entry->kind != EntryKind::directory) break;
-      directory = step.entry->id;
+      if (!check_name(name).ok() || !holds(directory) || part_of(directory) == nullptr) break;
+      const CachedRead read = get(directory, RecordKind::entry, as_bytes(name));
+      const dht::PackedRecord* entry = certain(read);
+      if (!entry) break;
+      if (end == path.npos) return take_file(directory, entry->value(), content);
+      const Result<EntryHead> head = EntryHead::of(entry->value());
+      if (!head.ok() || head->kind != EntryKind::directory) break;
+      directory = head->id;
     }
     return std::nullopt;
   }
@@ -121,38 +138,43 @@ class PathWalk {
     step.entry.reset();
     // A directory that was split has no header here: its entries may be elsewhere.
     if (part_of(directory) == nullptr) return false;
-    entry_ = get(directory, RecordKind::entry, as_bytes(name));
+    const CachedRead entry = get(directory, RecordKind::entry, as_bytes(name));
     // A client may have the entry in its buffer.
-    if (certainly_absent(entry_) && certainly_absent(get(directory, RecordKind::write_lease))) return true;
-    const dht::PackedRecord* record = certain(entry_);
+    if (certainly_absent(entry) && certainly_absent(get(directory, RecordKind::write_lease))) return true;
+    const dht::PackedRecord* record = certain(entry);
     if (!record || !decode_entry_into(record->value(), step.entry.emplace()).ok()) return false;
     step.version = record->version();
     // A client may have removed it.
     return !step.entry->inode || certainly_absent(get(directory, RecordKind::exclusive_lease));
   }
 
-  std::optional<CachedFile> take_file(const Id& directory, const Entry& entry, bool content) {
-    if (!entry.inode || entry.type != FileType::regular || entry.inode->lease || entry.inode->patched)
-      return std::nullopt;
-    CachedFile file{.entry = to_vector(entry_->record->value()), .has_chunks = entry.inode->manifest.has_value()};
+  std::optional<CachedFile> take_file(const Id& directory, ByteView entry, bool content) {
+    const std::optional<InodeView> inode = InodeView::in_entry(entry);
+    if (!inode || inode->type != FileType::regular || inode->has_lease || inode->patched) return std::nullopt;
+    if (!certainly_absent(get(directory, RecordKind::exclusive_lease))) return std::nullopt;
+    CachedFile file{.entry = to_vector(entry), .has_chunks = inode->manifest.has_value()};
     if (!content || file.has_chunks) return file;
-    file.content.emplace();
-    if (entry.inode->size == 0) return file;
-    const CachedRead read = get(directory, RecordKind::content, entry.id.bytes);
-    const dht::PackedRecord* record = certain(read);
-    SmallContent small;
-    if (!record || !decode_record_into(record->value(), small).ok() || small.etag != entry.inode->etag)
-      return std::nullopt;
-    file.content = std::move(small.bytes);
+    if (inode->size == 0) {
+      file.content.emplace();
+      return file;
+    }
+    const CachedRead read = get(directory, RecordKind::content, inode->id.bytes);
+    if (!read || read->writer || !read->record) return std::nullopt;
+    if (read->record->in_file()) {
+      file.read_content.emplace(load_content(state_.records().view().tables, read->record, inode->etag));
+      return file;
+    }
+    Result<ByteVector> bytes = content_in(*read->record, inode->etag);
+    if (!bytes.ok()) return std::nullopt;
+    file.content = std::move(*bytes);
     return file;
   }
 
   const dht::Partition& state_;
   const std::uint32_t partitions_;
   dht::Version confirmed_;
-  dht::Key key_;      // that was read last
-  CachedRead entry_;  // the same of entries
-  CachedRead part_;   // and of the headers of parts
+  dht::Key key_;     // that was read last
+  CachedRead part_;  // the header of a part that was read last
   std::optional<Id> part_directory_;
   std::optional<dht::Key> missed_;
 };

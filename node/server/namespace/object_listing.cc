@@ -124,6 +124,7 @@ void ObjectLister::add_rows(const Item& directory, PageEnd end, std::string_view
   std::string_view base = directory.base.empty() ? directory.row.key : directory.base;
   if (!directory.base.empty() && !directory.row.key.empty())
     base = texts_.emplace_back(directory.base).append(directory.row.key);
+  if (into.empty()) into.reserve(rows_.size() + items_.size());
   for (const ObjectRow& row : rows_) {
     const bool too_deep = row.kind == ObjectRow::Kind::unread && base.size() + row.key.size() > kUnreadKeyMax;
     into.push_back({base, row, too_deep});
@@ -159,6 +160,7 @@ Task<Status> ObjectLister::read_directories() {
     if (page.end == PageEnd::split)
       CO_RETURN_IF_ERROR(co_await tree_.parts().refresh(item.row.directory, Part(), left()));
     rows_.clear();
+    rows_.reserve(std::min<std::size_t>(page.steps, query_.max));
     CO_RETURN_IF_ERROR(read_rows(page.rows, rows_));
     add_rows(item, page.end, page.next, read);
   }

@@ -14,8 +14,9 @@ namespace vnetfs::node {
 using net::PathStep;
 
 struct CachedFile {
-  ByteVector entry;                   // as it is stored
-  std::optional<ByteVector> content;  // of a small file, if it was asked for
+  ByteVector entry;                                      // as it is stored
+  std::optional<ByteVector> content;                     // of a small file, if it was asked for
+  std::optional<Task<Result<ByteVector>>> read_content;  // in place of that, if it is on the disk
   bool has_chunks = false;
 };
 
@@ -26,7 +27,7 @@ class PathSource {
   // as one node has, which may be none: then they are read one by one. The version of a directory's entry in the root
   // may be an earlier one, unless it is the last name.
   virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) = 0;
-  // A regular file at this moment. Nothing unless this node leads the partitions of the path and has its records in
+  // A regular file at this moment. Nothing unless this node leads the partitions of the path and has its entries in
   // memory, the path is a normalized one without links, and the file has a single name and no lease or patches.
   virtual std::optional<CachedFile> read_cached(std::string_view path, bool content) = 0;
   // Has the leaders of these parts list their objects, with one request to each leader. Returns a page for each part,

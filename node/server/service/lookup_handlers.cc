@@ -123,6 +123,11 @@ Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::Req
                                                   net::FindObjectRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
   std::optional<CachedFile> cached = find_cached(service, *context.peer, request);
+  if (cached && cached->read_content) {
+    Result<ByteVector> content = co_await std::move(*cached->read_content);
+    if (content.ok()) cached->content = std::move(*content);
+    if (!content.ok()) cached.reset();
+  }
   if (!cached) co_return co_await search_object(service, context, request, timed);
   net::FindObjectResponse response{.entry = std::move(cached->entry), .content = std::move(cached->content)};
   if (response.content) timed.sent(response.content->size());
