@@ -2,6 +2,7 @@
 // must stay readable, and in the end no other chunks may remain. Parts are replaced, interrupted and left out; clients
 // pause until the garbage collector ends the upload, and go on while it does; nodes are killed; and the parts outlive
 // their object.
+#include "base/bounded_tasks.h"
 #include "node/gateway/objects/object_writer.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/protocol/kill_points.h"
@@ -41,6 +42,8 @@ class SharedUploads {
   Task<Status> complete(node::ClientParts& client);
   Task<Status> remove_object(node::ClientParts& client);
   Task<Status> remove_parts(node::ClientParts& client);
+  Task<Status> abort_while_storing(node::ClientParts& client, std::string directory);
+  Task<Status> overlap_uploads(node::ClientParts& client);
   Task<Status> check_files(node::ClientParts& client);
   Task<Status> check_space(node::ClientParts& client);
   Task<void> store_patiently(Env& env, std::shared_ptr<ArmedPoint> point);
@@ -79,11 +82,26 @@ ByteVector SharedUploads::bytes_of(const Content& content) {
   return bytes;
 }
 
+// These two are the requests of a gateway.
+Task<Status> make_upload_directory(node::ClientParts& client, std::string directory, Duration timeout) {
+  node::Change change = client.names.change(timeout);
+  change.interface = node::Interface::objects;
+  node::FileOperation operation = node::op::MakeDirectory();
+  const Status made = co_await client.files.apply_for_status(directory, std::move(operation), std::move(change));
+  co_return made.is(Code::exists) ? Status() : made;
+}
+
+Task<Status> remove_upload_directory(node::ClientParts& client, std::string directory, Duration timeout) {
+  const auto removed = co_await client.names.remove_tree(directory, timeout, node::Interface::objects);
+  co_return removed.ok() || removed.is(Code::not_found) ? Status() : removed.error();
+}
+
 Task<Status> SharedUploads::begin_upload(node::ClientParts& client) {
   const node::Attributes usual;
   node::AttributeChange change;
   change.policy.emplace().chunks.cut = chunker::CutPolicy::fixed(kChunk);
-  CO_RETURN_IF_ERROR(co_await client.names.make_directory(directory_, true, usual, kTimeout));
+  CO_RETURN_IF_ERROR(co_await client.names.make_directory("/bucket", true, usual, kTimeout));
+  CO_RETURN_IF_ERROR(co_await make_upload_directory(client, directory_, kTimeout));
   co_return co_await node::without_response(client.names.set("/bucket", false, change, kTimeout));
 }
 
@@ -154,8 +172,34 @@ Task<Status> SharedUploads::remove_object(node::ClientParts& client) {
 
 Task<Status> SharedUploads::remove_parts(node::ClientParts& client) {
   std::erase_if(possible_, [this](const auto& file) { return file.first.starts_with(directory_); });
-  const auto removed = co_await client.names.remove_tree(directory_, kTimeout);
-  co_return removed.ok() || removed.is(Code::not_found) ? Status() : removed.error();
+  return remove_upload_directory(client, directory_, kTimeout);
+}
+
+// A part that arrives during the removal must not outlive its directory.
+Task<Status> SharedUploads::abort_while_storing(node::ClientParts& client, std::string directory) {
+  CO_RETURN_IF_ERROR(co_await make_upload_directory(client, directory, kTimeout));
+  const node::Attributes usual;
+  BoundedTasks removal(client.env.loop(), 1);
+  const std::uint64_t parts_before = dice_.one_in(8) ? 70 : dice_.below(4);
+  for (std::uint64_t number = 0; number < parts_before + 3; ++number) {
+    if (number == parts_before) co_await removal.start(remove_upload_directory(client, directory, kTimeout));
+    const std::string part = directory + "/part-" + std::to_string(number);
+    const auto stored = co_await client.files.store_small(part, ByteVector(1), usual, client.names.change(kTimeout));
+    if (!stored.ok()) break;
+  }
+  co_return co_await removal.join();
+}
+
+// They create and remove the directory of all uploads at the same time.
+Task<Status> SharedUploads::overlap_uploads(node::ClientParts& client) {
+  const std::string uploads = "/bucket/.vortex-uploads";
+  BoundedTasks tasks(client.env.loop(), 4);
+  for (char digit = '0'; digit <= '7'; ++digit)
+    co_await tasks.start(abort_while_storing(client, uploads + "/" + std::string(node::kUploadIdDigits, digit)));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
+  const auto left = co_await client.names.stat(uploads, false, kTimeout);
+  if (left.ok()) co_return Error(Code::failed, "the directory of the uploads has outlived the last one");
+  co_return left.is(Code::not_found) ? Status() : left.error();
 }
 
 Task<Status> SharedUploads::check_files(node::ClientParts& client) {
@@ -284,7 +328,8 @@ void SharedUploads::run() {
     return;
   for (std::uint64_t left = dice_.below(4); left > 0; --left)
     if (!disturb_upload()) return;
-  if (end_upload()) step(&SharedUploads::check_space, "space does not return");
+  if (!end_upload() || !step(&SharedUploads::check_space, "space does not return")) return;
+  if (step(&SharedUploads::overlap_uploads, "aborting uploads")) expect_files("uploads were aborted");
 }
 
 void shared_uploads(Run& run) { SharedUploads(run).run(); }

@@ -101,7 +101,10 @@ Task<Status> make_upload_directory(S3Request& request, std::string directory, no
   node::RemoteNamespace& names = request.client.names;
   // A guest can create the directory of all uploads only together with its own.
   const bool guest = node::is_in_guest_upload(dynamic_cast<const node::Rights&>(*request.access.rights), directory);
-  auto made = co_await names.make_directory(directory, guest, attributes, request.client.timeout);
+  node::Change change = names.change(request.client.timeout);
+  if (!guest) change.interface = node::Interface::objects;
+  node::FileOperation operation = node::op::MakeDirectory{attributes, guest};
+  auto made = co_await request.client.files.apply_for_inode(directory, std::move(operation), std::move(change));
   // `not_found` after an attempt without an answer is an unknown outcome. No other request uses this name.
   ConflictLoop loop(request.client.env, ConflictLoop::kBrief);
   while (made.is(Code::not_found) || (made.is(Code::outcome_unknown) && loop.calls() == 0)) {
@@ -112,12 +115,15 @@ Task<Status> make_upload_directory(S3Request& request, std::string directory, no
   co_return Status();
 }
 
+// The last upload also removes the directory of all.
 Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
-  CO_RETURN_IF_ERROR(co_await client.names.remove_tree(directory, client.timeout));
-  // The last upload removes the directory of all.
-  const std::string uploads = parent_of(directory);
-  const Status removed = co_await client.names.remove(uploads, node::RemoveWhat::directory, client.timeout);
-  if (removed.ok()) co_await remove_implied(client, parent_of(uploads));
+  auto removed = co_await client.names.remove_tree(directory, client.timeout, node::Interface::objects);
+  // The record of the operation cannot be found without that directory.
+  if (removed.is(Code::outcome_unknown)) {
+    removed = co_await client.names.remove_tree(directory, client.timeout, node::Interface::objects);
+    if (removed.is(Code::not_found)) co_return Status();
+  }
+  CO_RETURN_IF_ERROR(removed);
   co_return Status();
 }
 

@@ -290,6 +290,16 @@ Task<Status> plan_first_label(TreeTransaction& tx, NamespacePlan& plan, const Ch
   co_return co_await keeper.label(inode, EntryKind::inode);
 }
 
+// Plans the missing directories of a target that has names below it. Returns the last of these names.
+Task<Result<PlannedName>> plan_directories(ImpliedDirectories& directories, NamespacePlan& plan,
+                                           const ChangeTarget& at) {
+  CO_ASSIGN_OR_RETURN(PlannedName name, co_await directories.find(at, at.below, ImpliedDirectories::Missing::created));
+  if (plan.new_directories.size() < at.below.size()) co_return Code::stale;
+  for (const PlannedChange& made : plan.changes()) plan.add_target(*made.at.target);
+  plan.add_target(*name.target);
+  co_return name;
+}
+
 // `first`: that of the name of the target, which is free.
 Task<Attempt> try_create(TreeTransaction& tx, const PutRequest& put, EntryLocation first) {
   const Change& change = put.change;
@@ -298,10 +308,7 @@ Task<Attempt> try_create(TreeTransaction& tx, const PutRequest& put, EntryLocati
   ImpliedDirectories directories(tx, plan);
   PlannedName name{&put.at, {first}};
   if (!put.at.below.empty()) {
-    CO_ASSIGN_OR_RETURN(name, co_await directories.find(put.at, put.at.below, ImpliedDirectories::Missing::created));
-    if (plan.new_directories.size() < put.at.below.size()) co_return Code::stale;
-    for (const PlannedChange& made : plan.changes()) plan.add_target(*made.at.target);
-    plan.add_target(*name.target);
+    CO_ASSIGN_OR_RETURN(name, co_await plan_directories(directories, plan, put.at));
   }
   const ChangeTarget& at = *name.target;
   EntryLocation& location = name.slot.location;
@@ -378,8 +385,24 @@ Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const 
   co_return co_await try_make(tx, plan, location, std::move(inode), change);
 }
 
+Task<Attempt> try_mkdir_below(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
+                              const Attributes& attributes) {
+  if (tx.seen) co_return Error(Code::stale, "the directory was created meanwhile");
+  CO_ASSIGN_OR_RETURN(const EntryLocation first, co_await tx.location_to_change(at.directory, at.name));
+  NamespacePlan plan(at);
+  ImpliedDirectories directories(tx, plan);
+  CO_ASSIGN_OR_RETURN(const PlannedName name, co_await plan_directories(directories, plan, at));
+  const EntryLocation& location = name.slot.location;
+  const NamespacePlan::NewDirectory& parent = plan.new_directories.back();
+  DirectoryHeader header = new_header(tx, *name.target, location, attributes, parent.passes, parent.header.salt);
+  Inode inode = plan.add_directory(Action::create, *name.target, location, std::move(header)).file();
+  plan.operation(location, change, inode, tx.now());
+  co_return co_await try_make(tx, plan, first, std::move(inode), change);
+}
+
 Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
                         const Attributes& attributes) {
+  if (!at.below.empty()) co_return co_await try_mkdir_below(tx, at, change, attributes);
   if (tx.seen) co_return Code::exists;
   if (tx.seems_taken(at.directory.id, at.name)) {
     CO_ASSIGN_OR_RETURN(const Slot slot, co_await tx.find_to_change(at.directory, at.name));

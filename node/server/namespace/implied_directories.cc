@@ -1,6 +1,7 @@
 #include "node/server/namespace/implied_directories.h"
 
 #include "node/model/access/link_rights.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/posix_acl.h"
 
@@ -99,7 +100,8 @@ Task<Result<bool>> ImpliedDirectories::is_disposable(Id directory) {
   auto of_s3 = [](const Xattr& xattr) {
     return xattr.name.starts_with("user.s3.") || xattr.name == kLinkRightsAttribute || is_acl_name(xattr.name);
   };
-  if (!is_implied(to_inode(header)) || !std::ranges::all_of(header.attributes.xattrs, of_s3)) co_return false;
+  const bool implied = is_implied(to_inode(header)) || header.name == kUploadsDirectory;
+  if (!implied || !std::ranges::all_of(header.attributes.xattrs, of_s3)) co_return false;
   CO_ASSIGN_OR_RETURN(const LoadedHeader above, co_await tx_.load_header(header.parent));
   if (!header.settings.empty() || header.salt != above.header.salt || (header.locking && header.locking->own) ||
       has_own_acl(header, above.header))

@@ -54,7 +54,8 @@ Task<Error> missing(Namespace& names, Resolved at, Duration timeout) {
 
 Task<Result<Inode>> resolve_and_mkdir(Namespace& names, const Caller& caller, std::string path, const Change& change,
                                       const Attributes& attributes) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  const ImplyDirectories imply = change.interface == Interface::objects ? ImplyDirectories::yes : ImplyDirectories::no;
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout, imply));
   if (at.root()) co_return Code::exists;
   co_return co_await names.tree().mkdir(std::move(at), attributes, change);
 }

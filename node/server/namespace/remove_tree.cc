@@ -9,6 +9,7 @@
 #include "base/yield.h"
 #include "node/model/schema/object_places.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/implied_directories.h"
 #include "node/server/namespace/namespace.h"
 #include "node/server/namespace/quota_checks.h"
 
@@ -27,6 +28,8 @@ constexpr std::size_t kVersionedDepthMax = 520;
 // A request returns after this part of its timeout if it has removed so many entries. The client then sends another.
 constexpr int kStepsPerTimeout = 4;
 constexpr std::uint64_t kRemovedMin = 16;
+// The directory of a multipart upload is removed by a single commit if it has at most so many parts.
+constexpr std::size_t kPartsInOneCommit = 64;
 
 bool is_subdirectory(const Listed& listed) { return listed.entry.kind == EntryKind::directory; }
 
@@ -38,6 +41,16 @@ Task<void> mark_implied(Tree& tree, ChangeTarget at, Duration timeout) {
   Change change;
   change.timeout = timeout;
   (void)(co_await tree.set(std::move(at), std::move(implied), std::move(change))).ok();
+}
+
+// Fails if the directory could not be removed in the end.
+Task<Status> check_has_no_snapshots(Tree& tree, Id directory, std::string name, Duration timeout) {
+  dht::ScanLimits one{.records = 1};
+  CO_ASSIGN_OR_RETURN(dht::Page snapshots, co_await tree.records().scan(directory, begin_of(RecordKind::snapshot),
+                                                                        end_of(RecordKind::snapshot), one, timeout));
+  if (snapshots.records.empty()) co_return Status();
+  co_return Error(Code::precondition_failed,
+                  name + " has snapshots; delete them first ('vortex snapshot list' shows them)");
 }
 
 // A position in a tree of any depth, in bounded memory. Renames can nest directories far deeper than a path can name.
@@ -132,8 +145,6 @@ class TreeRemoval {
   Task<Status> empty_deep(Descent at);
   // Adds the settings of the directory, but never shortens the time.
   Task<Status> add_settings(TrashTarget& trash, Id directory);
-  // Fails if the directory could not be removed in the end.
-  Task<Status> check_no_snapshots(Id directory, std::string name);
   // A directory that is gone has no entries.
   Task<Result<Listing>> list(Id directory, std::string after);
   // Returns the trash for the entries of the directory, and adds the ids to `in` if removals need them.
@@ -209,15 +220,6 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Lineage& in, const Li
   co_await join_or_cancel(group);
 }
 
-Task<Status> TreeRemoval::check_no_snapshots(Id directory, std::string name) {
-  dht::ScanLimits one{.records = 1};
-  CO_ASSIGN_OR_RETURN(dht::Page snapshots, co_await tree_.records().scan(directory, begin_of(RecordKind::snapshot),
-                                                                         end_of(RecordKind::snapshot), one, timeout_));
-  if (snapshots.records.empty()) co_return Status();
-  co_return Error(Code::precondition_failed,
-                  name + " has snapshots; delete them first ('vortex snapshot list' shows them)");
-}
-
 Task<Result<Listing>> TreeRemoval::list(Id directory, std::string after) {
   auto listing = co_await tree_.list(directory, std::move(after), kRemovePage, timeout_);
   if (listing.is(Code::not_found)) co_return Listing();
@@ -235,7 +237,7 @@ Task<Result<Tree::Trash>> TreeRemoval::locate(Id directory, Lineage& in) {
 }
 
 Task<Status> TreeRemoval::empty(Id directory, Path path) {
-  CO_RETURN_IF_ERROR(co_await check_no_snapshots(directory, path.names.back()));
+  CO_RETURN_IF_ERROR(co_await check_has_no_snapshots(tree_, directory, path.names.back(), timeout_));
   if (path.names.size() == bucket_depth(path) && !caller_.may_all(Permission::manage, path)) {
     const ChangeTarget inside{caller_, path, directory};
     CO_ASSIGN_OR_RETURN(const Versioning state,
@@ -275,7 +277,7 @@ Task<Status> TreeRemoval::empty_deep(Descent at) {
     co_await yield(tree_.env().loop());  // also for administrators, who take no turns
     CO_ASSIGN_OR_RETURN(Listing listing, co_await list(at.directory(), std::string()));
     if (const auto below = std::ranges::find_if(listing.entries, is_subdirectory); below != listing.entries.end()) {
-      CO_RETURN_IF_ERROR(co_await check_no_snapshots(below->entry.id, below->name));
+      CO_RETURN_IF_ERROR(co_await check_has_no_snapshots(tree_, below->entry.id, below->name, timeout_));
       if (at.is_at_end_of_path()) {
         CO_ASSIGN_OR_RETURN(deep_trash, co_await tree_.trash().target_for(at.directory(), std::nullopt, timeout_));
       }
@@ -302,6 +304,51 @@ Task<Status> TreeRemoval::empty_deep(Descent at) {
   co_return Status();
 }
 
+bool is_plain_file(const Entry& entry) { return entry.inode && !entry.inode->attributes.label; }
+
+// Removes a directory without versions, its files, and the implied directories above it that are empty then.
+// `too_large` unless it has only a few files, each with a single name.
+Task<Attempt> try_remove_at_once(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
+                                 const Tree::Trash& trash, std::uint64_t& files) {
+  CO_ASSIGN_OR_RETURN(const Slot slot, co_await tx.find_to_change(at.directory, at.name));
+  if (!slot.exists()) co_return Code::not_found;
+  if (slot.entry.kind != EntryKind::directory) co_return Code::not_directory;
+  CO_RETURN_IF_ERROR(co_await check_has_no_snapshots(tx.tree(), slot.entry.id, at.name, tx.left()));
+  CO_ASSIGN_OR_RETURN(const Listing listing, co_await tx.tree().list(slot.entry.id, "", kPartsInOneCommit, tx.left()));
+  if (listing.more || tx.tree().parts().is_split(slot.entry.id)) co_return Code::too_large;
+  NamespacePlan plan(at);
+  const Precondition none;
+  for (const Listed& listed : listing.entries) {
+    const ChangeTarget& file = plan.own(at.inside(slot.entry.id, listed.name));
+    CO_ASSIGN_OR_RETURN(const Slot name, co_await tx.find_to_change(file.directory, file.name));
+    if (!is_plain_file(name.entry)) co_return Code::too_large;
+    CO_ASSIGN_OR_RETURN(const Tree::Trash kept, co_await trash_for(tx.tree(), file, tx.left()));
+    plan.add_target(file);
+    plan.in_part(name.location);
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, Action::remove, file, name, none, kept));
+  }
+  plan.in_part(slot.location);
+  plan.modified(slot.location, tx.now());
+  CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, Action::remove, at, slot, none, trash));
+  ImpliedDirectories directories(tx, plan);
+  CO_RETURN_IF_ERROR(co_await directories.remove_emptied(at));
+  plan.operation(slot.location, change, slot.entry.id, 0, tx.now());
+  CO_ASSIGN_OR_RETURN(const CommitOutcome outcome, co_await tx.commit(plan, change));
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  files = listing.entries.size();
+  co_return Inode();
+}
+
+// `too_large` as above.
+Task<Status> remove_at_once(Tree& tree, const ChangeTarget& at, const Change& change, const Tree::Trash& trash,
+                            RemovedTree& removed) {
+  std::uint64_t files = 0;
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_remove_at_once(tx, at, change, trash, files); };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(tree, at, change, attempt));
+  removed.entries += files;
+  co_return Status();
+}
+
 }  // namespace
 
 // One round of remove_tree(). `stale` when another one is needed, because the directory was changed or moved meanwhile.
@@ -323,11 +370,16 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   // A slash behind a symbolic link must not remove the directory to which it leads.
   if (at.wants_directory && entry->kind != EntryKind::directory) co_return Code::not_directory;
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(tree_, at, timeout));
-  Status gone;
-  if (entry->kind == EntryKind::directory) {
+  CO_ASSIGN_OR_RETURN(const Versioning state,
+                      co_await versioning_at(tree_.ancestors(), at, Ancestors::Source::cache, timeout));
+  const bool of_upload = change.interface == Interface::objects && at.above.size() > bucket_depth(at.path) &&
+                         entry->kind == EntryKind::directory && state == Versioning::off;
+  Status gone = Code::too_large;
+  if (of_upload) gone = co_await remove_at_once(tree_, at, change, trash, removed);
+  if (entry->kind != EntryKind::directory) {
+    gone = co_await tree_.unlink(at, change, trash);
+  } else if (gone.is(Code::too_large)) {
     TreeRemoval removal(tree_, caller, max, removed, timeout);
-    CO_ASSIGN_OR_RETURN(const Versioning state,
-                        co_await versioning_at(tree_.ancestors(), at, Ancestors::Source::cache, timeout));
     removal.keeps_versions = state != Versioning::off && caller.mirror_token == 0;
     removal.ends_buckets = !at.above.empty() && at.above.size() <= bucket_depth(at.path);
     removal.interface = change.interface;
@@ -340,14 +392,14 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
       removed.done = true;
       co_return Status();
     }
-  } else {
-    gone = co_await tree_.unlink(std::move(at), change, trash);
   }
   // Something was created in the directory, or in its place, meanwhile.
   if (gone.is(Code::not_empty) || gone.is(Code::is_directory) || gone.is(Code::not_directory)) co_return Code::stale;
   CO_RETURN_IF_ERROR(std::move(gone));
   ++removed.entries;
   removed.done = true;
+  // Concurrent removals have each seen the directories of the others.
+  if (of_upload) (void)(co_await tree_.remove_implied(std::move(at), timeout / 2)).ok();
   co_return Status();
 }
 
