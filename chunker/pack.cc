@@ -51,6 +51,10 @@ MutableBytes ChunkBuffer::free_space() {
   return block_.writable().subspan(kHeaderSize + size_, block_.size() - kHeaderSize - size_);
 }
 
+Buffer ChunkBuffer::free_part(std::size_t bytes_max) {
+  return block_.slice(kHeaderSize + size_, std::min(free_space().size(), bytes_max));
+}
+
 ChunkBuffer ChunkBuffer::copy_of(ByteView plain) {
   ChunkBuffer buffer(plain.size());
   buffer.append(plain);

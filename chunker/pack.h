@@ -44,6 +44,8 @@ class ChunkBuffer {
   ByteView plain() const { return size_ == 0 ? ByteView() : block_.view().subspan(kHeaderSize, size_); }
   // The free part of the buffer. append(count) adds what was written there.
   MutableBytes free_space();
+  // At most so much of it. What was appended is never changed, so it can be shared.
+  Buffer free_part(std::size_t bytes_max);
   void append(std::size_t count);
   void append(ByteView bytes);
   // Discards everything after the first `size` bytes.

@@ -36,15 +36,14 @@ std::size_t Pipeline::buffer_memory() const {
   return is_short ? buffer_size_ : cutter_.chunk_max();
 }
 
-MutableBytes Pipeline::space() {
+Buffer Pipeline::space() {
   if (!buffer_) buffer_.emplace(buffer_size_);
   if (buffer_->free_space().empty()) {
     ChunkBuffer larger(cutter_.chunk_max());
     larger.append(buffer_->plain());
     *buffer_ = std::move(larger);
   }
-  MutableBytes unused = buffer_->free_space();
-  return unused.first(std::min(unused.size(), kPieceMax));
+  return buffer_->free_part(kPieceMax);
 }
 
 Task<Status> Pipeline::commit(std::size_t count) {
@@ -71,7 +70,7 @@ Task<Status> Pipeline::commit(std::size_t count) {
 
 Task<Status> Pipeline::write(ByteView bytes) {
   while (!bytes.empty()) {
-    MutableBytes to = space();
+    MutableBytes to = space().writable();
     std::size_t count = std::min(to.size(), bytes.size());
     std::memcpy(to.data(), bytes.data(), count);
     bytes = bytes.subspan(count);

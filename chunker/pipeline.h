@@ -43,7 +43,7 @@ class Pipeline {
   std::size_t window_memory() const { return window_.weight(); }
 
   // Returns the buffer for the next bytes of the stream. Never empty; valid until commit().
-  MutableBytes space();
+  Buffer space();
   // Adds `count` bytes that were written to space(). Waits while the window is full, until the consumer releases
   // chunks. If the task is cancelled, returns `cancelled` and abandons the stream.
   Task<Status> commit(std::size_t count);

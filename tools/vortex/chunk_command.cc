@@ -48,7 +48,7 @@ struct ChunkReport {
 Task<Status> read_into(File& file, Pipeline& pipeline) {
   std::uint64_t offset = 0;
   while (true) {
-    MutableBytes space = pipeline.space();
+    MutableBytes space = pipeline.space().writable();
     CO_ASSIGN_OR_RETURN(std::size_t count, co_await file.read_at(offset, space));
     if (count == 0) break;
     offset += count;

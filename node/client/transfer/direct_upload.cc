@@ -86,9 +86,7 @@ Task<Result<std::optional<chunker::ChunkBuffer>>> DirectUpload::read(std::size_t
   chunker::ChunkBuffer plain(size + 1);
   plain.append(std::exchange(prefix.bytes, ByteVector()));
   while (!prefix.ended && prefix.hole == 0 && plain.size() <= size) {
-    const MutableBytes space = plain.free_space();
-    const MutableBytes into = space.first(std::min(space.size(), chunker::Pipeline::kPieceMax));
-    CO_ASSIGN_OR_RETURN(const Piece piece, co_await source.read(into));
+    CO_ASSIGN_OR_RETURN(const Piece piece, co_await source.read_shared(plain.free_part(chunker::Pipeline::kPieceMax)));
     plain.append(piece.bytes);
     prefix.hole = piece.hole;
     prefix.ended = piece.bytes == 0 && piece.hole == 0;

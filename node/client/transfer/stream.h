@@ -19,6 +19,8 @@ class ByteSource {
   virtual ~ByteSource() = default;
   // Fills the front of `into`, which must outlive the call.
   virtual Task<Result<Piece>> read(MutableBytes into) = 0;
+  // The same, but the source may keep the buffer to read the piece again later. So the caller must not change it.
+  virtual Task<Result<Piece>> read_shared(Buffer into) { return read(into.writable()); }
 };
 
 // The first bytes of a stream, which may be all of it.

@@ -184,8 +184,7 @@ Task<Status> UploadRun::feed(chunker::Pipeline& pipeline, ByteVector first, Byte
   CO_RETURN_IF_ERROR(co_await pipeline.write(first));
   while (hole == 0) {
     if (options_.memory) CO_RETURN_IF_ERROR(co_await wait_for_memory());
-    MutableBytes into = pipeline.space();
-    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(into));
+    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read_shared(pipeline.space()));
     hole = piece.hole;
     if (piece.bytes == 0) break;
     CO_RETURN_IF_ERROR(co_await pipeline.commit(piece.bytes));

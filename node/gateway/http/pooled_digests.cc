@@ -7,58 +7,93 @@
 
 namespace vnetfs::gateway {
 
-PooledDigests::PooledDigests(Env& env) : pool_(env.pool()), job_(std::make_shared<Job>(env.loop())) {}
+// Outlives its owner while a job runs. Pieces wait only during a job.
+struct PooledDigests::Queue : std::enable_shared_from_this<Queue> {
+  explicit Queue(Env& env) : pool(env.pool()), job_ended(env.loop()) {}
+
+  void start_job() {
+    CHECK(running == 0);
+    if (before_hashing) before_hashing();
+    hashed.swap(waiting);
+    waiting_bytes = 0;
+    running = digests.size();
+    for (const auto& digest : digests) {
+      auto work = [this, &digest] {
+        for (const Buffer& piece : hashed) digest->update(piece);
+      };
+      pool.submit(work, [self = shared_from_this()] { self->end_digest(); });
+    }
+  }
+
+  void end_digest() {
+    if (--running > 0) return;
+    hashed.clear();
+    if (!waiting.empty()) start_job();
+    job_ended.wake();
+  }
+
+  Pool& pool;
+  std::function<void()> before_hashing;
+  // The pool uses these two while a job runs.
+  std::vector<std::unique_ptr<Digest>> digests;
+  std::vector<Buffer> hashed;
+  std::size_t running = 0;  // digests
+  std::vector<Buffer> waiting;
+  std::size_t waiting_bytes = 0;
+  WaitPoint job_ended;
+};
+
+PooledDigests::PooledDigests(Env& env) : queue_(std::make_shared<Queue>(env)) {}
+
+PooledDigests::~PooledDigests() { queue_->waiting.clear(); }
+
+void PooledDigests::before_hashing(std::function<void()> call) { queue_->before_hashing = std::move(call); }
 
 Digest* PooledDigests::add(std::unique_ptr<Digest> digest) {
   CHECK(length_ == 0);
-  return digest ? job_->digests.emplace_back(std::move(digest)).get() : nullptr;
+  return digest ? queue_->digests.emplace_back(std::move(digest)).get() : nullptr;
+}
+
+bool PooledDigests::hash_on_loop(ByteView bytes) {
+  length_ += bytes.size();
+  if (queue_->running > 0 || (length_ > kOnLoopMax && bytes.size() > kPieceOnLoopMax)) return false;
+  if (queue_->before_hashing) queue_->before_hashing();
+  for (const auto& digest : queue_->digests) digest->update(bytes);
+  return true;
 }
 
 Task<Status> PooledDigests::update(ByteView bytes) {
-  length_ += bytes.size();
-  if (length_ <= kOnLoopMax) {
-    if (before_hashing) before_hashing();
-    for (const auto& digest : job_->digests) digest->update(bytes);
-    co_return Status();
-  }
-  while (!bytes.empty()) {
-    const ByteView part = bytes.first(std::min(bytes.size(), kBlockBytes - filling_.size()));
-    filling_.reserve(kBlockBytes);
-    filling_.insert(filling_.end(), part.begin(), part.end());
-    bytes = bytes.subspan(part.size());
-    if (filling_.size() < kBlockBytes) break;
-    CO_RETURN_IF_ERROR(co_await wait_for_job());
-    start_job();
+  if (hash_on_loop(bytes)) co_return Status();
+  for (std::size_t size = 0; !bytes.empty(); bytes = bytes.subspan(size)) {
+    size = std::min(bytes.size(), kCopiedBytesMax - queue_->waiting_bytes % kCopiedBytesMax);
+    CO_RETURN_IF_ERROR(co_await enqueue(Buffer::copy_of(bytes.first(size)), kCopiedBytesMax));
   }
   co_return Status();
 }
 
-Task<Status> PooledDigests::flush() {
-  if (length_ <= kOnLoopMax) co_return Status();
-  CO_RETURN_IF_ERROR(co_await wait_for_job());
-  if (!filling_.empty()) start_job();
-  co_return co_await wait_for_job();
+Task<Status> PooledDigests::update_shared(Buffer bytes) {
+  if (hash_on_loop(bytes)) co_return Status();
+  co_return co_await enqueue(std::move(bytes), kSharedBytesMax);
 }
 
-Task<Status> PooledDigests::wait_for_job() {
-  while (job_->running > 0) {
-    const bool woken = co_await job_->done.wait();
+Task<Status> PooledDigests::enqueue(Buffer bytes, std::size_t waiting_max) {
+  // A tiny piece takes more memory than its bytes.
+  queue_->waiting_bytes += std::max(bytes.size(), Buffer::kAlignment);
+  queue_->waiting.push_back(std::move(bytes));
+  if (queue_->running == 0) queue_->start_job();
+  while (queue_->waiting_bytes >= waiting_max) {
+    const bool woken = co_await queue_->job_ended.wait();
     if (!woken) co_return Code::cancelled;
   }
   co_return Status();
 }
 
-void PooledDigests::start_job() {
-  CHECK(job_->running == 0);
-  if (before_hashing) before_hashing();
-  job_->running = job_->digests.size();
-  job_->block = std::exchange(filling_, {});
-  auto done = [job = job_] {
-    if (--job->running > 0) return;
-    job->block = ByteVector();  // a slow client would keep it for long
-    job->done.wake();
-  };
-  for (const auto& digest : job_->digests) pool_.submit([job = job_, &digest] { digest->update(job->block); }, done);
+Task<Status> PooledDigests::flush() {
+  while (queue_->running > 0) {
+    const bool woken = co_await queue_->job_ended.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
 }
 
 }  // namespace vnetfs::gateway

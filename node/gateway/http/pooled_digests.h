@@ -11,42 +11,37 @@
 
 namespace vnetfs::gateway {
 
-// Bytes are copied into blocks, since they arrive in small pieces and their memory is only lent. One block is hashed
-// while the next one fills, and each digest may use another thread. The object may be destroyed at any time.
+// Each job hashes all that has arrived during the previous one, so a fast stream needs few of them. Each digest may use
+// another thread. The object may be destroyed at any time.
 class PooledDigests {
  public:
-  // Up to this size, hashing on the loop is cheaper than handing bytes to another thread.
-  static constexpr std::size_t kOnLoopMax = 64 * kKiB;
-  static constexpr std::size_t kBlockBytes = 256 * kKiB;
+  // For a stream up to this size, and for a piece up to the second one, a job would cost more than the hashing.
+  static constexpr std::size_t kOnLoopMax = 64 * kKiB, kPieceOnLoopMax = 8 * kKiB;
+  // So much may wait for the next job: of copies, which need memory of their own, and of shared bytes.
+  static constexpr std::size_t kCopiedBytesMax = 256 * kKiB, kSharedBytesMax = 2 * kMiB;
 
   explicit PooledDigests(Env& env);
+  ~PooledDigests();
 
-  // If set, it is called before bytes are hashed, while no other thread uses the digests.
-  std::function<void()> before_hashing;
-
+  // `call` precedes the hashing of bytes, while no other thread uses the digests.
+  void before_hashing(std::function<void()> call);
   // Before the first update. Returns the digest, which may be null, and lives as long as this object.
   Digest* add(std::unique_ptr<Digest> digest);
+  // Copies the bytes if they cannot be hashed at once.
   Task<Status> update(ByteView bytes);
+  // Keeps the buffer until it is hashed. Its bytes must not be changed.
+  Task<Status> update_shared(Buffer bytes);
   // After it has succeeded, the digests have seen all bytes, and no other thread uses them.
   Task<Status> flush();
 
  private:
-  // What the pool uses while `running`.
-  struct Job {
-    explicit Job(Loop& loop) : done(loop) {}
+  struct Queue;
 
-    std::vector<std::unique_ptr<Digest>> digests;
-    ByteVector block;
-    std::size_t running = 0;  // digests
-    WaitPoint done;
-  };
+  // Returns false if that is left to the pool.
+  bool hash_on_loop(ByteView bytes);
+  Task<Status> enqueue(Buffer bytes, std::size_t waiting_max);
 
-  Task<Status> wait_for_job();
-  void start_job();
-
-  Pool& pool_;
-  const std::shared_ptr<Job> job_;
-  ByteVector filling_;
+  const std::shared_ptr<Queue> queue_;
   std::uint64_t length_ = 0;
 };
 

@@ -1,6 +1,7 @@
 #include "node/gateway/objects/object_body.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "node/gateway/http/shared_names.h"
@@ -26,7 +27,7 @@ ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signat
     if (payload.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) {
       verified = signatures;
       verifier_ = static_cast<ChunkVerifier*>(digests_.add(std::make_unique<ChunkVerifier>(signatures)));
-      digests_.before_hashing = [this] { announce_chunks(); };
+      digests_.before_hashing([this] { announce_chunks(); });
     }
     chunks_.emplace(std::move(verified));
     buffer_.resize(kDecodeBuffer);
@@ -46,8 +47,10 @@ void ObjectBody::announce_chunks() {
 }
 
 void ObjectBody::expect_checksum(const HttpRequest& request) {
-  HttpFields sent = request.headers;
-  sent.emplace_back().name = lower_case(request.header("x-amz-trailer"));
+  HttpFields sent;
+  std::ranges::copy_if(request.headers, std::back_inserter(sent), is_checksum, &HttpField::name);
+  if (const std::string_view trailer = request.header("x-amz-trailer"); !trailer.empty())
+    sent.emplace_back().name = lower_case(trailer);
   for (const HttpField& field : sent) {
     if (!is_checksum(field.name)) continue;
     if (field.name == checksum_expected_.name && field.value.empty()) continue;
@@ -75,7 +78,7 @@ Task<bool> ObjectBody::is_empty() {
   co_return !ahead_;
 }
 
-Task<Result<node::Piece>> ObjectBody::read(MutableBytes into) {
+Task<Result<node::Piece>> ObjectBody::read_piece(MutableBytes into, Buffer shared) {
   node::Piece piece;
   if (ahead_) {
     CO_ASSIGN_OR_RETURN(into.front(), *ahead_);
@@ -97,7 +100,9 @@ Task<Result<node::Piece>> ObjectBody::read(MutableBytes into) {
     co_return piece;
   }
   length_ += piece.bytes;
-  CO_RETURN_IF_ERROR(co_await digests_.update(into.first(piece.bytes)));
+  auto hashing =
+      shared.empty() ? digests_.update(into.first(piece.bytes)) : digests_.update_shared(shared.slice(0, piece.bytes));
+  CO_RETURN_IF_ERROR(co_await std::move(hashing));
   if (verifier_ && chunks_->signed_waiting() >= kSignedChunksWaitingMax) CO_RETURN_IF_ERROR(co_await digests_.flush());
   co_return piece;
 }

@@ -22,7 +22,8 @@ class ObjectBody final : public node::ByteSource {
   ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures = ChunkSignatures());
   ObjectBody(const ObjectBody&) = delete;
 
-  Task<Result<node::Piece>> read(MutableBytes into) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override { return read_piece(into, Buffer()); }
+  Task<Result<node::Piece>> read_shared(Buffer into) override { return read_piece(into.writable(), into); }
   // The headers with checksums describe something else than this body.
   void ignore_checksums() { checksum_ = nullptr; }
   // Reads the whole body. `too_large` if it has more than `max` bytes.
@@ -37,6 +38,8 @@ class ObjectBody final : public node::ByteSource {
   const ContentLabels& labels() const { return labels_; }
 
  private:
+  // `shared`: the buffer of `into`, or an empty one.
+  Task<Result<node::Piece>> read_piece(MutableBytes into, Buffer shared);
   Task<Result<std::size_t>> read_decoded(MutableBytes into);
   Task<Result<std::size_t>> read_end();
   // Hands the chunks that have begun to the verifier, which the pool must not be using.

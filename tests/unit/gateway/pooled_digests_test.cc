@@ -9,7 +9,7 @@ using namespace vnetfs::gateway;
 
 namespace {
 
-// Lends each piece in the same memory, as a connection does.
+// Lends some pieces in the same memory, as a connection does, and shares the others.
 Task<void> compare_digests(Env& env, std::size_t size, std::size_t piece_max) {
   PooledDigests pooled(env);
   Digest* md5 = pooled.add(make_md5());
@@ -22,7 +22,8 @@ Task<void> compare_digests(Env& env, std::size_t size, std::size_t piece_max) {
     env.random().fill(piece);
     plain_md5->update(piece);
     plain_crc->update(piece);
-    const Status updated = co_await pooled.update(piece);
+    auto updating = env.random().chance(0.5) ? pooled.update(piece) : pooled.update_shared(Buffer::copy_of(piece));
+    const Status updated = co_await std::move(updating);
     EXPECT(updated.ok());
     done += piece.size();
   }
@@ -35,7 +36,7 @@ Task<void> compare_digests(Env& env, std::size_t size, std::size_t piece_max) {
 Task<void> hash_until_cancelled(Env& env, Status& status) {
   PooledDigests pooled(env);
   pooled.add(make_md5());
-  const ByteVector bytes(2 * PooledDigests::kBlockBytes);
+  const ByteVector bytes(3 * PooledDigests::kCopiedBytesMax);
   status = co_await pooled.update(bytes);
 }
 
@@ -54,8 +55,8 @@ Task<void> cancel_hashing(Env& env) {
 TEST_CASE("digests on the pool equal plain ones, however a stream is cut") {
   sim::World world(1);
   sim::Machine& machine = world.add_machine();
-  for (const std::size_t edge : {std::size_t(1), PooledDigests::kOnLoopMax, 3 * PooledDigests::kBlockBytes,
-                                 PooledDigests::kOnLoopMax + PooledDigests::kBlockBytes})
+  for (const std::size_t edge : {std::size_t(1), PooledDigests::kOnLoopMax, 3 * PooledDigests::kCopiedBytesMax,
+                                 3 * PooledDigests::kSharedBytesMax})
     for (const std::size_t size : {edge - 1, edge, edge + 1})
       for (const std::size_t piece_max : {4 * kKiB, 1 * kMiB}) world.run(machine, compare_digests, size, piece_max);
 }
