@@ -4,6 +4,7 @@
 
 #include "base/block_allocator.h"
 #include "base/check.h"
+#include "base/endian.h"
 #include "base/hash.h"
 
 namespace vnetfs {
@@ -14,8 +15,11 @@ bool equal(ByteView a, ByteView b) {
 
 bool equal_constant_time(ByteView a, ByteView b) {
   if (a.size() != b.size()) return false;
-  volatile std::uint8_t difference = 0;
-  for (std::size_t i = 0; i < a.size(); ++i) difference = static_cast<std::uint8_t>(difference | (a[i] ^ b[i]));
+  volatile std::uint64_t difference = 0;
+  std::size_t i = 0;
+  for (; i + sizeof difference <= a.size(); i += sizeof difference)
+    difference = difference | (load_le<std::uint64_t>(&a[i]) ^ load_le<std::uint64_t>(&b[i]));
+  for (; i < a.size(); ++i) difference = difference | std::uint64_t(a[i] ^ b[i]);
   return difference == 0;
 }
 

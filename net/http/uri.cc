@@ -1,6 +1,7 @@
 #include "net/http/uri.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <utility>
 
@@ -12,7 +13,7 @@ namespace {
 
 constexpr std::string_view kDigits = "0123456789ABCDEF";
 
-bool unreserved(char c) {
+constexpr bool unreserved(char c) {
   const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
   return letter || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
 }
@@ -22,25 +23,30 @@ Error bad_target(const std::string& what) { return Error(Code::bad_message, "mal
 }  // namespace
 
 std::string uri_encode(std::string_view text, Slashes slashes) {
+  static constexpr auto kUnreserved = [] {
+    std::array<bool, 256> table{};
+    for (std::size_t c = 0; c < table.size(); ++c) table[c] = unreserved(static_cast<char>(c));
+    return table;
+  }();
+  auto is_kept = [slashes](char c) {
+    return kUnreserved[static_cast<unsigned char>(c)] || (c == '/' && slashes == Slashes::keep);
+  };
   std::string out;
-  out.reserve(text.size());
-  for (char c : text) {
-    if (unreserved(c) || (c == '/' && slashes == Slashes::keep)) {
-      out.push_back(c);
-      continue;
-    }
-    const auto byte = static_cast<unsigned char>(c);
-    out.push_back('%');
-    out.push_back(kDigits[byte >> 4]);
-    out.push_back(kDigits[byte & 15]);
+  while (true) {
+    std::size_t kept = 0;
+    while (kept < text.size() && is_kept(text[kept])) ++kept;
+    out.append(text.substr(0, kept));
+    if (kept == text.size()) break;
+    const auto byte = static_cast<unsigned char>(text[kept]);
+    out.append({'%', kDigits[byte >> 4], kDigits[byte & 15]});
+    text.remove_prefix(kept + 1);
   }
   return out;
 }
 
 std::optional<std::string> uri_decode(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
+  std::string out(text.substr(0, text.find('%')));
+  for (std::size_t i = out.size(); i < text.size(); ++i) {
     if (text[i] != '%') {
       out.push_back(text[i]);
       continue;

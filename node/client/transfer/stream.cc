@@ -7,7 +7,7 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr std::size_t kFirstRead = 4 * kKiB;
+constexpr std::size_t kFirstRead = 4 * kKiB + 1;  // the end of a file of 4 KiB is found without more memory
 static_assert(kFirstRead <= kInlineMax);
 }  // namespace
 

@@ -237,7 +237,8 @@ std::string HttpConnection::header_text(const HttpResponse& response, std::optio
     }
   }
   if (chunked_response_) text.append("Transfer-Encoding: chunked\r\n");
-  if (length && has_body(response.status)) text.append("Content-Length: " + std::to_string(*length) + "\r\n");
+  if (length && has_body(response.status))
+    text.append("Content-Length: ").append(std::to_string(*length)).append("\r\n");
   if (!keep_alive_) text.append("Connection: close\r\n");
   return text.append("\r\n");
 }

@@ -201,11 +201,12 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect_in_turn(std::string
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net::Secret secret, std::string tenant) {
   // Later requests use the connections, too.
   const LoopCharge shared(env_.loop());
-  const Known* known = known_.find(node::GatewayCredential::key_of(id));
+  const std::string key = node::GatewayCredential::key_of(id);
+  const Known* known = known_.find(key);
   const net::AccessRights* rights = known ? known->key.rights.get() : nullptr;
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.
-  if (!node::is_credential_id(node::GatewayCredential::key_of(id))) {
+  if (!node::is_credential_id(key)) {
     const bool same = rights && equal_constant_time(known->key.secret.view(), secret.view());
     id = same ? static_cast<const node::Rights*>(rights)->identity().key : node::AccessKeyText::id_of(secret);
   }

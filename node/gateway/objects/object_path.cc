@@ -82,9 +82,10 @@ Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
   KeyPaths paths;
   ASSIGN_OR_RETURN(paths.bucket, path_of_bucket(bucket));
   if (key.empty()) return Error(Code::invalid_path, "a key must not be empty");
-  const std::string above = natural_directories(key), directory = paths.bucket + "/" + above;
-  const std::string rest = key.substr(above.size());
-  if (is_natural(rest)) paths.natural = directory + rest;
+  const std::string_view rest = std::string_view(key).substr(natural_length(key));
+  const std::string whole = path_in(paths.bucket, "", key);
+  const std::string_view directory = std::string_view(whole).substr(0, whole.size() - rest.size());
+  if (is_natural(rest)) paths.natural = whole;
   if (rest.empty()) paths.directory = directory.substr(0, directory.size() - 1);
   const std::string escaped = node::escaped_path(rest);
   paths.escaped = path_in(directory, kEscapedDirectory, escaped);
@@ -95,9 +96,8 @@ Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
 
 Result<std::string> first_path_of(const std::string& bucket, const std::string& key) {
   if (key.size() <= kKeyMax && is_natural(std::string_view(key).substr(natural_length(key)))) {
-    ASSIGN_OR_RETURN(std::string path, path_of_bucket(bucket));
-    path.reserve(path.size() + 1 + key.size());
-    return std::move(path.append(1, '/').append(key));
+    ASSIGN_OR_RETURN(const std::string path, path_of_bucket(bucket));
+    return path_in(path, "", key);
   }
   ASSIGN_OR_RETURN(KeyPaths paths, paths_of(bucket, key));
   return std::move(paths.natural.empty() ? paths.escaped : paths.natural);

@@ -128,7 +128,7 @@ Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector
   Send send = [this, &content, &attributes](const std::string& to, const node::Change& conditions) {
     return files_.store_small(to, content, attributes, conditions);
   };
-  co_return co_await commit_with(path, std::move(change), attributes, std::move(send));
+  co_return co_await commit_with(std::move(path), std::move(change), attributes, std::move(send));
 }
 
 void ObjectWriter::adapt_to_crowd(node::FilePolicy& policy) const {

@@ -133,11 +133,13 @@ std::vector<Act> acts_of(const HttpRequest& request, Operation operation, const 
   if (continues || operation == put_object || operation == copy_object || operation == create_upload) {
     std::vector<Act> acts = acts_to_store(request, object.bucket, object.key);
     acts.front().continues_upload = continues;
+    if (request.header("x-amz-copy-source").empty()) return acts;
     if (const auto source = copied_object(request, tenant); source.ok())
       acts.emplace_back(act_on("GetObject", *source)).finds_object = true;
     return acts;
   }
-  std::vector<Act> acts = {act_on(action_of(request, operation, !name.key.empty()), object)};
+  std::vector<Act> acts;
+  acts.push_back(act_on(action_of(request, operation, !name.key.empty()), object));
   acts.front().finds_object = !name.key.empty() && (operation == get_object || names_setting(request));
   if (request.parameter("retention") && bypasses_governance(request))
     acts.push_back(act_on("BypassGovernanceRetention", object));

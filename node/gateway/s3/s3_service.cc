@@ -122,7 +122,8 @@ S3Service::S3Service(Env& env, Metrics& metrics, KeyClients& keys, SharedLimit& 
       denials_(metrics.counter("vortex_s3_policy_denials_total",
                                "requests to S3 that a statement of a bucket policy denied")) {}
 
-S3Service::DerivedKey S3Service::derive(const std::string& id, const net::AccessKey& key, const std::string& scope) {
+const S3Service::DerivedKey& S3Service::derive(const std::string& id, const net::AccessKey& key,
+                                               const std::string& scope) {
   DerivedKey& known = derived_[id];
   const bool same = known.of == key.secret && !known.secret.empty();
   if (same && known.scope == scope) return known;
@@ -234,16 +235,16 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   if (signature.is(Code::expired)) co_return refuse(s3::kAccessDenied, signature.error());
   if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, signature.error());
   CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.client_address()), s3::kInvalidAccessKeyId);
-  const DerivedKey derived = derive(signature->key, key, signature->scope);
+  const Id signing = derive(signature->key, key, signature->scope).signing;
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
-  Status valid = verify(request, *signature, derived.signing, now_s);
+  Status valid = verify(request, *signature, signing, now_s);
   valid = keys_.limit_attempts(key, http.client_address(), std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
   http.set_authenticated(net::share_of(key.rights.get(), signature->key), is_administrator(key));
   http.add_request_headers(headers_in_query(request));
   Call call = call_in(http);
-  call.handler = [&derived, &signature, operation = call.operation](S3Request& verified) {
-    verified.signatures = {derived.signing, signature->time, signature->scope, signature->value};
+  call.handler = [&signing, &signature, operation = call.operation](S3Request& verified) {
+    verified.signatures = {signing, signature->time, signature->scope, signature->value};
     return operation(verified);
   };
   call.signer = signature->key;

@@ -32,7 +32,8 @@ class S3Service {
     std::string scope;
     Id signing;  // the key for this scope
   };
-  DerivedKey derive(const std::string& id, const net::AccessKey& key, const std::string& scope);
+  // Valid until the next call.
+  const DerivedKey& derive(const std::string& id, const net::AccessKey& key, const std::string& scope);
   // A request, and who has proven to make it.
   struct Call;
   using Handler = std::function<Task<Reply>(S3Request&)>;

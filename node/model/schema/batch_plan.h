@@ -34,8 +34,11 @@ class BatchPlan {
   dht::Batch take() { return std::move(batch_); }
 
  private:
+  static constexpr std::size_t kUsualItems = 8;
+
   std::size_t require(dht::Key key, dht::Must must, dht::Version version, ByteVector end) {
     dht::Condition condition{.key = std::move(key), .must = must, .version = version, .end = std::move(end)};
+    batch_.conditions.reserve(kUsualItems);
     batch_.conditions.push_back(std::move(condition));
     return batch_.conditions.size() - 1;
   }
@@ -43,6 +46,7 @@ class BatchPlan {
     auto same = [&key](const dht::Write& write) { return write.key == key; };
     auto existing = std::find_if(batch_.writes.begin(), batch_.writes.end(), same);
     if (existing == batch_.writes.end()) {
+      batch_.writes.reserve(kUsualItems);
       batch_.writes.emplace_back();
       existing = batch_.writes.end() - 1;
       existing->key = std::move(key);

@@ -59,8 +59,11 @@ Result<Path> Path::parse(std::string_view text) {
 
 std::string Path::to_string() const {
   if (names.empty()) return "/";
+  std::size_t size = names.size();
+  for (const std::string& name : names) size += name.size();
   std::string text;
-  for (const std::string& name : names) text.append("/").append(name);
+  text.reserve(size);
+  for (const std::string& name : names) text.append(1, '/').append(name);
   return text;
 }
 

@@ -29,9 +29,9 @@ Task<Result<std::uint32_t>> InlineLimits::max(Id directory, const std::string& n
   // Small files must be as durable as the policy demands, but metadata may have fewer replicas than chunks.
   const FilePolicy policy = applied.policy();
   const Id partition_key = tree_.upload_partition_key(directory, name);
+  if (is_durable_(partition_key, policy.replicas_min)) co_return policy.inline_max;
   // The members of a partition that this node has never used become known by a read.
-  if (!is_durable_(partition_key, policy.replicas_min))
-    CO_RETURN_IF_ERROR(co_await tree_.records().get(key_of(partition_key, RecordKind::part), timeout));
+  CO_RETURN_IF_ERROR(co_await tree_.records().get(key_of(partition_key, RecordKind::part), timeout));
   co_return is_durable_(partition_key, policy.replicas_min) ? policy.inline_max : 0;
 }
 
