@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/metrics.h"
+#include "dht/tables/record_view.h"
 #include "tests/scenarios/s3_bucket.h"
 #include "tests/sim/drive.h"
 
@@ -21,8 +22,9 @@ constexpr std::array<std::size_t, 2> kHashedSizes = {2 * kMiB, 9 * kMiB};  // on
 
 // Round trips include the client's. Calls are those that read or write a connection, and all calls of a disk.
 // Allocations include those of the simulator and the client. KiB are those that nodes and gateway send each other.
-// Limits that vary with the seed have a margin.
-constexpr std::array kCostNames = {"round trips", "frames", "commits", "syncs", "calls", "allocations", "KiB"};
+// Look-ups are those of single records in buffers and tables. Limits that vary with the seed have a margin.
+constexpr std::array kCostNames = {"round trips", "frames",      "commits", "syncs",
+                                   "calls",       "allocations", "KiB",     "look-ups"};
 using Costs = std::array<std::uint64_t, kCostNames.size()>;
 
 struct CostedRequest {
@@ -34,36 +36,43 @@ struct CostedRequest {
 };
 
 const std::vector<CostedRequest> kCostedRequests = {
-    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 590, 18}},
-    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 660, 19}},
-    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 3, 24, 810, 19}},
-    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1730, 26}},
-    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1670, 790}},
-    {"PUT 256 KiB, existing key", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1790, 790}},
-    {"PUT 256 KiB, new prefix", "PUT", "/own/large-#/data", 256 * kKiB, {5, 19, 1, 6, 72, 1960, 790}},
-    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 0, 4, 240, 6}},
-    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 230, 1}},
-    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 0, 4, 320, 1}, true},
-    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 20, 650, 5}},
-    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 3, 24, 1100, 7}},
-    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 3, 24, 4020, 16}},
+    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 590, 18, 16}},
+    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 660, 19, 22}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 3, 24, 810, 19, 36}},
+    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1730, 26, 160}},
+    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1670, 790, 20}},
+    {"PUT 256 KiB, existing key", "PUT", "/flat/large-#", 256 * kKiB, {4, 16, 1, 6, 68, 1790, 790, 28}},
+    {"PUT 256 KiB, new prefix", "PUT", "/own/large-#/data", 256 * kKiB, {5, 19, 1, 6, 72, 1960, 790, 42}},
+    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 0, 4, 240, 6, 3}},
+    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 230, 1, 2}},
+    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 0, 4, 320, 1, 3}, true},
+    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 20, 650, 5, 19}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 3, 24, 1100, 7, 52}},
+    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 3, 24, 4020, 16, 265}},
 };
+
+// The records have left the buffers, and the contents are in a file of their own.
+const CostedRequest kCostedInTables = {"GET from tables", "GET", "/old/#", 0, {2, 2, 0, 0, 8, 265, 6, 4}};
 
 // There are few of each, so their median may include the syncs of a checkpoint.
 const std::vector<CostedRequest> kCostedListings = {
-    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 3, 24, 1130, 42}},
-    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 3, 24, 2500, 45}},
-    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 3, 24, 1020, 12}},
+    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 3, 24, 1130, 42, 2}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 3, 24, 2500, 45, 2}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 3, 24, 1020, 12, 2}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
-    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 630, 18}},
-    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 990, 30}},
-    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 900, 29}},
-    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1680, 26}},
-    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 24, 900, 16}},
-    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 410, 1}, true},
-    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 3, 24, 1140, 8}},
+    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 630, 18, 16}},
+    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 990, 30, 54}},
+    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 24, 900, 29, 52}},
+    {"versions: PUT, eight new levels",
+     "PUT",
+     "/own/deep-#/2/3/4/5/6/7/8/data",
+     4 * kKiB,
+     {3, 6, 1, 3, 24, 1680, 26, 160}},
+    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 3, 24, 900, 16, 52}},
+    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 0, 4, 410, 1, 7}, true},
+    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 3, 24, 1140, 8, 60}},
 };
 
 std::uint64_t allocations_so_far() {
@@ -88,6 +97,7 @@ Costs costs_so_far(World& world) {
     costs[6] += counted("vortex_net_sent_bytes_total");
   }
   costs[5] = allocations_so_far();
+  costs[7] = dht::record_lookups();
   return costs;
 }
 
@@ -168,7 +178,7 @@ Task<Result<std::uint64_t>> commits_of_multipart(Run& run, Env& env, S3Client& s
 
 // The first uploads also open the sessions of the nodes with all partitions.
 Task<Status> check_multipart(Run& run, Env& env, S3Client& s3, std::string& exceeded) {
-  constexpr std::uint64_t kCommitsMax = 55, kUploadsMax = 8;
+  constexpr std::uint64_t kCommitsMax = 45, kUploadsMax = 8;
   std::uint64_t commits = UINT64_MAX;
   for (std::uint64_t number = 0; number < kUploadsMax && commits > kCommitsMax; ++number) {
     CO_ASSIGN_OR_RETURN(commits, co_await commits_of_multipart(run, env, s3, "/joined-" + std::to_string(number)));
@@ -176,6 +186,17 @@ Task<Status> check_multipart(Run& run, Env& env, S3Client& s3, std::string& exce
   run.measure("multipart upload: commits", commits);
   if (commits > kCommitsMax) exceeded += "multipart upload: commits: " + std::to_string(commits) + ". ";
   co_return Status();
+}
+
+Task<Status> check_costs_in_tables(Run& run, Env& env, S3Client& s3, std::string& exceeded) {
+  for (std::size_t number = 0; number < kCostsRequests; ++number)
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/old/" + std::to_string(number), std::string(4 * kKiB, 'o')));
+  auto has_tables = [&run](std::size_t node) {
+    return run.world().machine(node).env().metrics().gauge("vortex_metadata_tables", "").value() > 0;
+  };
+  for (std::size_t number = 0; !has_tables(1) || !has_tables(2) || !has_tables(3); ++number)
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/old/filler-" + std::to_string(number), std::string(kInlineMax, 'f')));
+  co_return co_await check_costs(run, env, s3, kCostedInTables, exceeded);
 }
 
 // The limits hold for a bucket with a large document, too.
@@ -205,6 +226,7 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
   for (const CostedRequest& kind : kCostedWithVersions)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
   for (const std::size_t size : kHashedSizes) CO_RETURN_IF_ERROR(co_await check_passes(run, env, s3, size, exceeded));
+  CO_RETURN_IF_ERROR(co_await check_costs_in_tables(run, env, s3, exceeded));
   co_return exceeded.empty() ? Status() : features::violation(exceeded);
 }
 
