@@ -12,6 +12,8 @@ from delay import delayed
 from rows import ROWS
 from systems import S3_PORTS, SYSTEMS, Failure, set_up_network
 
+IDLE_AFTER = 15  # times --seconds. With 1 s, that is longer than our nodes take to begin their rest
+
 
 def remove_data(options, name, listed):
     for kind in ("requests", "listings") if listed else ("requests",):
@@ -117,6 +119,7 @@ class Round:
         return run
 
     def idle_percent(self):
+        time.sleep(IDLE_AFTER * self.options.seconds)
         before = self.cluster.processor_seconds()
         time.sleep(2 * self.options.seconds)
         return (self.cluster.processor_seconds() - before) / (2 * self.options.seconds) * 100
