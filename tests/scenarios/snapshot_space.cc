@@ -173,11 +173,12 @@ class SpaceClient {
     co_return Status();
   }
 
-  // Reads all files below the directory, and adds their chunks and their ids.
+  // Reads all files below the directory, and adds their chunks, their ids and those of the directories.
   Task<Status> read_tree(std::string directory, std::set<ChunkId>* chunks, std::set<Id>* files = nullptr) {
     CO_ASSIGN_OR_RETURN(const auto all, co_await list(directory));
     for (const auto& entry : all) {
       const std::string path = directory + "/" + entry.name;
+      if (files) files->insert(entry.inode.id);
       if (entry.inode.type == node::FileType::directory) {
         CO_RETURN_IF_ERROR(co_await read_tree(path, chunks, files));
         continue;
@@ -187,7 +188,6 @@ class SpaceClient {
       const auto fetched = co_await client_.fetcher.fetch(path, sink, options);
       if (!run_.expect(fetched.ok(), FailureKind::safety, path + " cannot be read")) co_return fetched.error();
       CO_RETURN_IF_ERROR(co_await add_chunks(path, chunks));
-      if (files) files->insert(entry.inode.id);
     }
     co_return Status();
   }
@@ -254,15 +254,19 @@ class SpaceClient {
       std::set<Id> kept, needed;  // the partition keys of content records
       for (const Taken& taken : snapshots) {
         CO_ASSIGN_OR_RETURN(const auto records, co_await records_at(taken));
+        CO_ASSIGN_OR_RETURN(const node::Inode top, co_await client_.names.stat(taken.tree, false, kSpaceTimeout));
         std::set<Id> chunks, files;
+        files.insert(top.id);
         CO_RETURN_IF_ERROR(co_await read_tree(taken.tree + "/.snapshots/" + taken.name, &chunks, &files));
         for (const dht::Record& record : records) {
-          const auto file = node::name_in(record.key, node::RecordKind::content);
-          if (file) kept.insert(record.key.partition_key);
-          if (file && files.contains(*decode<Id>(*file))) needed.insert(record.key.partition_key);
+          if (node::name_in(record.key, node::RecordKind::content)) kept.insert(record.key.partition_key);
+          Id owner = record.key.partition_key;  // a file with hard links, or a directory with a single part
+          if (node::name_in(record.key, node::RecordKind::part))
+            owner = node::decode_record<node::PartHeader>(record.value)->directory;
+          if (files.contains(owner)) needed.insert(record.key.partition_key);
         }
       }
-      if (kept == needed) co_return Status();
+      if (std::ranges::includes(needed, kept)) co_return Status();
       CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(30)));
     }
     co_return Error(Code::timed_out, "small files stay whose directories no snapshot has");
