@@ -12,7 +12,7 @@ from delay import delayed
 from rows import ROWS
 from systems import S3_PORTS, SYSTEMS, Failure, set_up_network
 
-IDLE_AFTER = 15  # times --seconds. With 1 s, that is longer than our nodes take to begin their rest
+IDLE_AFTER = 40  # times --seconds. Our nodes rest about half a minute after their last change
 
 
 def remove_data(options, name, listed):
