@@ -50,6 +50,11 @@ std::size_t put_live_first(std::vector<NodeId>& owners, ChunkHolders& holders) {
     // Of two zones that are merely avoided, one probably works, and all copies would be in the third.
     if (sound.distinct(dht::Spread::kZone) == 1 && up.distinct(dht::Spread::kZone) > 2)
       end = std::stable_partition(end, owners.end(), is_up);
+    // If an avoided node must take a copy anyway, it should add a zone.
+    auto adds_zone = [&](const NodeId& node) {
+      return is_up(node) && sound.beside(holders.domains(node), dht::Spread::kZone) == 0;
+    };
+    std::stable_partition(end, owners.end(), adds_zone);
   }
   return static_cast<std::size_t>(end - owners.begin());
 }

@@ -63,6 +63,17 @@ class AvoidedZones final : public TwoZones {
   bool declared_dead(const NodeId&) override { return false; }
 };
 
+// The client avoids all nodes but the first. Only the last one is in the zone "far".
+class OneSoundNode final : public TwoZones {
+ public:
+  using TwoZones::TwoZones;
+  std::vector<NodeId> owners(const ChunkId&, std::size_t) override {
+    return {MemoryHolders::id(1), MemoryHolders::id(3), MemoryHolders::id(6)};
+  }
+  bool dead(const NodeId& node) override { return node != MemoryHolders::id(1); }
+  bool declared_dead(const NodeId&) override { return false; }
+};
+
 // The first byte of a chunk's id is its first owner.
 class DistantNodes final : public TwoZones {
  public:
@@ -130,6 +141,12 @@ TEST_CASE("a chunk is stored in a second zone if a node there can take it") {
 TEST_CASE("a chunk does not stay in one zone because the client avoids several others") {
   FileRig rig;
   AvoidedZones holders(rig.machine.env());
+  EXPECT_EQ(zones_after_store(rig, holders), 2);
+}
+
+TEST_CASE("of the nodes that a client avoids, one in another zone is its first resort") {
+  FileRig rig;
+  OneSoundNode holders(rig.machine.env());
   EXPECT_EQ(zones_after_store(rig, holders), 2);
 }
 
