@@ -30,16 +30,6 @@ Status Decoder::finish_extensible() {
   return finished() ? Status() : Error(Code::bad_message, ok_ ? "trailing bytes" : "truncated or invalid fields");
 }
 
-ByteView Decoder::take(std::size_t size) {
-  if (!ok_ || size > rest_.size()) {
-    fail();
-    return {};
-  }
-  ByteView taken = rest_.first(size);
-  rest_ = rest_.subspan(size);
-  return taken;
-}
-
 std::uint64_t Decoder::get_varint() {
   std::uint64_t value = 0;
   for (int shift = 0; shift < 64; shift += 7) {

@@ -133,7 +133,13 @@ class Decoder {
   // Skips the extensions of a whole message or record, and returns an error unless the input ends with them.
   Status finish_extensible();
   // A view into the input; empty after a failure.
-  ByteView take(std::size_t size);
+  ByteView take(std::size_t size) {
+    if (size > rest_.size()) {
+      fail();
+      return {};
+    }
+    return std::exchange(rest_, rest_.subspan(size)).first(size);
+  }
   std::uint64_t get_varint();
 
   template <class T>

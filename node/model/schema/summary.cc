@@ -37,7 +37,8 @@ dht::Summary with_branch(BranchKind kind, std::vector<Id> partition_keys, dht::S
 }
 
 dht::Summary with_lease(const Inode& inode, dht::Summary summary) {
-  return inode.lease ? with_branch(BranchKind::leased, {}, std::move(summary)) : summary;
+  if (!inode.lease) return summary;
+  return with_branch(BranchKind::leased, {}, std::move(summary));
 }
 
 dht::Summary of_entry(const Id& part, ByteView value) {
