@@ -1,14 +1,18 @@
 #include "base/hash.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <xxhash.h>
+#ifdef __x86_64__
+#include <cpuid.h>
+#endif
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/stitched_blocks.h"
 #include "base/xxh3_avx2.h"
 
 namespace vnetfs {
@@ -36,34 +40,93 @@ std::vector<std::uint64_t> xxh3_of_blocks(ByteView bytes) {
   return checksums;
 }
 
-namespace {
-// Fetched once: the lookup costs more than hashing a small message.
-const EVP_MD* sha256_algorithm() {
-  static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  CHECK(algorithm != nullptr);
-  return algorithm;
-}
-}  // namespace
+// The successors of these functions hide the state that stitching needs, and allocate memory for each message.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 
-Sha256::Sha256() : context_(EVP_MD_CTX_new(), EVP_MD_CTX_free) { start(); }
-
-void Sha256::start() { CHECK(EVP_DigestInit_ex2(context_.get(), sha256_algorithm(), nullptr) == 1); }
+Sha256::Sha256() { SHA256_Init(&context_); }
 
 void Sha256::update(ByteView bytes) {
   hashed_here.sha256 += bytes.size();
-  CHECK(EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) == 1);
+  SHA256_Update(&context_, bytes.data(), bytes.size());
 }
 
 Id Sha256::finish() {
   Id id;
-  unsigned size = 0;
-  CHECK(EVP_DigestFinal_ex(context_.get(), id.bytes.data(), &size) == 1 && size == Id::kSize);
-  start();
+  SHA256_Final(id.bytes.data(), &context_);
+  SHA256_Init(&context_);
   return id;
 }
 
+namespace {
+
+// The bytes that complete the block which a context of OpenSSL has begun.
+std::size_t rest_of_block(const auto& context) { return (kHashBlock - context.num) % kHashBlock; }
+
+void count_bytes(auto& context, std::size_t bytes) {
+  const std::uint64_t bits = (std::uint64_t(context.Nh) << 32 | context.Nl) + 8 * bytes;
+  context.Nl = static_cast<std::uint32_t>(bits);
+  context.Nh = static_cast<std::uint32_t>(bits >> 32);
+}
+
+}  // namespace
+
+bool Md5::can_stitch() {
+#ifdef __x86_64__
+  static const bool has_instructions = [] {
+    unsigned eax = 0, ebx = 0, ecx = 0, edx = 0;
+    return __get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx) != 0 && (ebx & bit_SHA) != 0 &&
+           __builtin_cpu_supports("sse4.1");
+  }();
+  return has_instructions;
+#else
+  return false;
+#endif
+}
+
+Md5::Md5() { MD5_Init(&context_); }
+
+void Md5::update(ByteView bytes, std::span<Sha256* const> stitched) {
+  CHECK(stitched.size() <= kStitchedMax);
+  if (stitched.empty() || bytes.size() < 2 * kHashBlock || !can_stitch()) {
+    MD5_Update(&context_, bytes.data(), bytes.size());
+    for (Sha256* other : stitched) other->update(bytes);
+    return;
+  }
+  // Each hash first completes its block, which leaves at least this many whole ones.
+  const std::size_t blocks = (bytes.size() - (kHashBlock - 1)) / kHashBlock, length = blocks * kHashBlock;
+  const std::size_t begin = rest_of_block(context_);
+  MD5_Update(&context_, bytes.data(), begin);
+  std::array<std::size_t, kStitchedMax> begins{};
+  std::array<HashedBlocks, kStitchedMax> others{};
+  for (std::size_t i = 0; i < stitched.size(); ++i) {
+    begins[i] = rest_of_block(stitched[i]->context_);
+    stitched[i]->update(bytes.first(begins[i]));
+    others[i] = {stitched[i]->context_.h, bytes.data() + begins[i]};
+  }
+  std::array<std::uint32_t, 4> state = {context_.A, context_.B, context_.C, context_.D};
+  hash_stitched_blocks({state.data(), bytes.data() + begin}, others.data(), stitched.size(), blocks);
+  std::tie(context_.A, context_.B, context_.C, context_.D) = std::tuple_cat(state);
+  count_bytes(context_, length);
+  MD5_Update(&context_, bytes.data() + begin + length, bytes.size() - begin - length);
+  for (std::size_t i = 0; i < stitched.size(); ++i) {
+    hashed_here.sha256 += length;
+    count_bytes(stitched[i]->context_, length);
+    stitched[i]->update(bytes.subspan(begins[i] + length));
+  }
+}
+
+std::array<std::uint8_t, MD5_DIGEST_LENGTH> Md5::finish() {
+  std::array<std::uint8_t, MD5_DIGEST_LENGTH> digest{};
+  MD5_Final(digest.data(), &context_);
+  MD5_Init(&context_);
+  return digest;
+}
+
+#pragma GCC diagnostic pop
+
 Id sha256(ByteView bytes) {
-  thread_local Sha256 hasher;
+  Sha256 hasher;
   hasher.update(bytes);
   return hasher.finish();
 }
@@ -71,7 +134,7 @@ Id sha256(ByteView bytes) {
 // RFC 2104. OpenSSL's HMAC() looks up its algorithms by name, which takes longer than hashing a signature.
 Id hmac_sha256(ByteView key, ByteView message) {
   constexpr std::uint8_t kInner = 0x36, kOuter = 0x5c;
-  thread_local Sha256 hasher;
+  Sha256 hasher;
   std::array<std::uint8_t, 64> pad{};
   if (key.size() > pad.size()) {
     std::ranges::copy(sha256(key).bytes, pad.begin());

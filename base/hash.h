@@ -1,14 +1,16 @@
 // XXH3 detects accidental corruption; SHA-256 identifies content. Both are safe to call from any thread.
 #pragma once
 
+#include <openssl/md5.h>
+#include <openssl/sha.h>
+
+#include <array>
 #include <cstdint>
-#include <memory>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/id.h"
-
-struct evp_md_ctx_st;
 
 namespace vnetfs {
 
@@ -35,9 +37,27 @@ class Sha256 {
   Id finish();
 
  private:
-  void start();
+  friend class Md5;
+  SHA256_CTX context_;
+};
 
-  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
+// Incremental MD5, for the ETags of S3. finish() resets it.
+//
+// Each step of MD5 waits for the previous one, which leaves most of a processor idle. Its instructions for SHA-256 can
+// run meanwhile, so that one loop computes MD5 and two SHA-256 in the time of MD5 alone (function stitching).
+class Md5 {
+ public:
+  static constexpr std::size_t kStitchedMax = 2;
+  // Whether this processor has these instructions. Otherwise update() computes one hash after the other.
+  static bool can_stitch();
+
+  Md5();
+  // Also passes the bytes to the `stitched` hashes, which may have seen other bytes before.
+  void update(ByteView bytes, std::span<Sha256* const> stitched = {});
+  std::array<std::uint8_t, MD5_DIGEST_LENGTH> finish();
+
+ private:
+  MD5_CTX context_;
 };
 
 }  // namespace vnetfs

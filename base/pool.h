@@ -19,6 +19,10 @@ class Pool {
   // of submission. The queue has no limit of its own: callers limit what they submit.
   virtual void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) = 0;
 
+  // Whether one job should compute an MD5 and some SHA-256, instead of one job each (Md5::can_stitch()). Callers ask
+  // the pool, so that a simulated run does not depend on the real processor.
+  virtual bool stitches_hashes() const { return false; }
+
   // The awaitable form. A cancelled task still waits for the work, which may use the task's memory.
   template <class F>
   Task<std::invoke_result_t<F&>> run(F work) {

@@ -25,7 +25,8 @@ inline constexpr std::size_t kSlackMax = 2;
 struct PackOptions {
   Compression compression = Compression::none;
   std::uint64_t file_offset = 0;
-  std::uint64_t salt = 0;  // see salt.h
+  std::uint64_t salt = 0;   // see salt.h
+  bool computes_id = true;  // otherwise the caller sets it
 };
 
 // The plain content of a chunk under construction. Its buffer has space for the header, so

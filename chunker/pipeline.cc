@@ -24,6 +24,7 @@ Pipeline::Pipeline(Loop& loop, Pool& pool, const Policy& policy, const Options& 
     : loop_(loop),
       policy_(policy),
       salt_(options.salt),
+      computes_ids_(options.computes_ids),
       buffer_size_(std::min(buffer_size_for(policy.cut), options.expected_bytes + 1)),
       cutter_(policy.cut),
       chunk_begin_(options.file_offset),
@@ -94,7 +95,8 @@ void Pipeline::abandon() {
 }
 
 Task<Status> Pipeline::emit() {
-  PackOptions options{.compression = policy_.compression, .file_offset = chunk_begin_, .salt = salt_};
+  PackOptions options{
+      .compression = policy_.compression, .file_offset = chunk_begin_, .salt = salt_, .computes_id = computes_ids_};
   chunk_begin_ += buffer_->size();
   const std::size_t weight = packing_memory(*buffer_, policy_.compression);
   auto work = [buffer = std::move(*buffer_), options]() mutable {

@@ -32,6 +32,7 @@ class Pipeline {
     std::uint64_t file_offset = 0;        // of the first byte, for appending to a file
     std::size_t window = kWindowDefault;  // maximum memory of chunks in progress, waiting or in use
     std::uint64_t salt = 0;
+    bool computes_ids = true;                    // otherwise the consumer sets them
     std::size_t expected_bytes = kChunkSizeMax;  // of the stream, at most; a short one needs a smaller buffer
     Options() {}
   };
@@ -70,6 +71,7 @@ class Pipeline {
   Loop& loop_;
   const Policy policy_;
   const std::uint64_t salt_;
+  const bool computes_ids_;
   const std::size_t buffer_size_;  // of a new chunk; the rare chunk that is larger moves to a buffer of maximum size
   Cutter cutter_;
   std::uint64_t chunk_begin_;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/hash.h"
+
 namespace vnetfs {
 
 namespace {
@@ -16,6 +18,8 @@ struct PoolJob final : Workers::Job {
   UniqueFunction<void()> work_part, done_part;
 };
 }  // namespace
+
+bool ThreadPool::stitches_hashes() const { return Md5::can_stitch(); }
 
 void ThreadPool::submit(UniqueFunction<void()> work, UniqueFunction<void()> done) {
   workers_.submit(*new PoolJob(std::move(work), std::move(done)));

@@ -10,6 +10,7 @@ class ThreadPool final : public Pool {
  public:
   ThreadPool(Loop& loop, std::size_t threads) : Pool(loop), workers_(loop, threads) {}
   void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override;
+  bool stitches_hashes() const override;
 
  private:
   Workers workers_;

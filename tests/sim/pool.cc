@@ -41,6 +41,8 @@ struct SimPool::Job final : ScheduledEvent {
 SimPool::SimPool(Process& process) : Pool(process.loop()), process_(process) {}
 SimPool::~SimPool() = default;
 
+bool SimPool::stitches_hashes() const { return (process_.world().seed() + process_.machine().number()) % 3 != 0; }
+
 void SimPool::submit(UniqueFunction<void()> work, UniqueFunction<void()> done) {
   if (process_.dead()) {
     end_in_queue(std::move(work), std::move(done));

@@ -15,6 +15,8 @@ class SimPool final : public Pool {
   explicit SimPool(Process& process);
   ~SimPool() override;
   void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override;
+  // True on two of three machines, which the seed chooses.
+  bool stitches_hashes() const override;
   // Jobs whose `done` has not been called.
   std::size_t jobs() const { return jobs_.size(); }
   // Completes all jobs now, since their tasks wait for them even when cancelled.

@@ -26,10 +26,14 @@ bool may_help_to_record(const Error& refusal) {
          refusal.is(Code::unsupported);
 }
 
-// Adds the lowest salt with which the record of the chunk belongs to the partition of the file's entry.
-chunker::StoredChunk pack_in_place(chunker::ChunkBuffer plain, const OpenedUpload& upload) {
+// Adds the lowest salt with which the record of the chunk belongs to the partition of the file's entry. `hash`: of the
+// content, if it is known.
+chunker::StoredChunk pack_in_place(chunker::ChunkBuffer plain, const std::optional<Id>& hash,
+                                   const OpenedUpload& upload) {
   const FilePolicy& policy = upload.policy;
-  chunker::StoredChunk chunk = pack(std::move(plain), {.compression = policy.chunks.compression, .salt = policy.salt});
+  chunker::StoredChunk chunk =
+      pack(std::move(plain), {.compression = policy.chunks.compression, .salt = policy.salt, .computes_id = !hash});
+  if (hash) chunk.id = chunker::salted(*hash, policy.salt);
   const ChunkId anywhere = chunk.id;
   for (std::uint64_t salt = 1; dht::partition_of(chunk.id, upload.direct->partitions) != upload.direct->partition;
        ++salt)
@@ -58,9 +62,14 @@ Task<Result<std::optional<Inode>>> DirectUpload::store(std::string path, StreamP
     if (!upload.ok() || !is_one_chunk(upload->policy.chunks.cut, size)) break;
     const DirectTerms terms = upload->direct->terms;
     kill_point(env_, kill_points::kClientBegins);
+    ChunkHashes* hashes = co_await source.hash_chunks(prefix.bytes, upload->policy.chunks.cut.average);
     CO_ASSIGN_OR_RETURN(std::optional<chunker::ChunkBuffer> plain, co_await read(size, prefix, source));
     if (!plain) break;
-    auto packing = [&plain, &upload] { return pack_in_place(std::move(*plain), *upload); };
+    std::optional<Id> hash;
+    if (hashes) {
+      CO_ASSIGN_OR_RETURN(hash, co_await hashes->next_hash(plain->size()));
+    }
+    auto packing = [&plain, &hash, &upload] { return pack_in_place(std::move(*plain), hash, *upload); };
     const chunker::StoredChunk chunk = co_await env_.pool().run(packing);
     auto receipts = co_await send(*upload, chunk);
     if (receipts.ok()) {

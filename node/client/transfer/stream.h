@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "base/bytes.h"
+#include "base/id.h"
 #include "base/task.h"
 
 namespace vnetfs::node {
@@ -14,6 +15,14 @@ struct Piece {
   std::uint64_t hole = 0;
 };
 
+// The SHA-256 of the chunks of a stream, in their order.
+class ChunkHashes {
+ public:
+  virtual ~ChunkHashes() = default;
+  // Of the next chunk, which has this size. All its bytes must have been read; of a short one, also the end.
+  virtual Task<Result<Id>> next_hash(std::size_t size) = 0;
+};
+
 class ByteSource {
  public:
   virtual ~ByteSource() = default;
@@ -21,6 +30,10 @@ class ByteSource {
   virtual Task<Result<Piece>> read(MutableBytes into) = 0;
   // The same, but the source may keep the buffer to read the piece again later. So the caller must not change it.
   virtual Task<Result<Piece>> read_shared(Buffer into) { return read(into.writable()); }
+  // Asks a source that hashes its bytes anyway to hash its chunks in the same pass. `read`: all that it has returned so
+  // far. Returns null if it does not, and otherwise an object that lives as long as the source. Such a
+  // source has no holes.
+  virtual Task<ChunkHashes*> hash_chunks(ByteView /*read*/, std::size_t /*chunk_size*/) { co_return nullptr; }
 };
 
 // The first bytes of a stream, which may be all of it.

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "base/join_or_cancel.h"
+#include "chunker/salt.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/quota.h"
@@ -11,6 +12,12 @@ namespace {
 
 // Chunks recorded by one request.
 constexpr std::size_t kCopiesPerRequest = 64;
+
+Task<Status> set_chunk_id(chunker::StoredChunk& chunk, ChunkHashes& hashes, std::uint64_t salt) {
+  CO_ASSIGN_OR_RETURN(const Id hash, co_await hashes.next_hash(chunk.header.plain_size));
+  chunk.id = chunker::salted(hash, salt);
+  co_return Status();
+}
 
 }  // namespace
 
@@ -214,8 +221,12 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
     return {};
   };
   if (begin > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
+  const chunker::CutPolicy& cut = upload_.policy.chunks.cut;
+  ChunkHashes* hashes = nullptr;
+  if (cut.kind == chunker::Cutting::fixed && hole == 0) hashes = co_await source.hash_chunks(first, cut.average);
   while (true) {
     chunker::Pipeline::Options settings;
+    settings.computes_ids = hashes == nullptr;
     settings.file_offset = offset;
     settings.salt = upload_.policy.salt;
     settings.window = options_.pipeline_bytes;
@@ -230,7 +241,8 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
       if (!ready.ok()) consumed = ready.error();
       if (!ready.ok() || !ready->has_value()) break;
       chunker::StoredChunk& chunk = (*ready)->chunk;
-      consumed = take(chunker::Extent::of(chunk));
+      if (hashes) consumed = co_await set_chunk_id(chunk, *hashes, upload_.policy.salt);
+      if (consumed.ok()) consumed = take(chunker::Extent::of(chunk));
       if (consumed.ok()) consumed = co_await add(std::move(chunk));
       if (consumed.ok() && builder) consumed = co_await add_nodes(builder->take_nodes());
       (*ready)->share.release();

@@ -15,20 +15,19 @@ void ChunkVerifier::expect(std::vector<SignedChunk> chunks) {
   check_complete_chunks();
 }
 
-void ChunkVerifier::update(ByteView bytes) {
-  while (!bytes.empty()) {
-    CHECK_MSG(!expected_.empty(), "data of a chunk that was not announced");
-    const ByteView part = bytes.first(std::min<std::uint64_t>(bytes.size(), expected_.front().size));
-    digest_.update(part);
-    expected_.front().size -= part.size();
-    bytes = bytes.subspan(part.size());
-    check_complete_chunks();
-  }
+std::uint64_t ChunkVerifier::part_left() const {
+  CHECK_MSG(!expected_.empty(), "data of a chunk that was not announced");
+  return expected_.front().size;
+}
+
+void ChunkVerifier::advance(std::size_t bytes) {
+  expected_.front().size -= bytes;
+  check_complete_chunks();
 }
 
 void ChunkVerifier::check_complete_chunks() {
   for (; !expected_.empty() && expected_.front().size == 0; expected_.pop_front()) {
-    const std::string hashes = to_hex(sha256(ByteView()).bytes) + "\n" + to_hex(digest_.finish().bytes);
+    const std::string hashes = to_hex(sha256(ByteView()).bytes) + "\n" + to_hex(hash_.finish().bytes);
     if (!signatures_.match(expected_.front().signature, "PAYLOAD", hashes)) forged_ = true;
     signatures_.previous = std::move(expected_.front().signature);
   }

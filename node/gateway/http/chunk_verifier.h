@@ -6,8 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "base/hash.h"
-#include "node/gateway/http/shared_names.h"
+#include "node/gateway/http/stitched_digests.h"
 
 namespace vnetfs::gateway {
 
@@ -27,24 +26,24 @@ struct SignedChunk {
 };
 
 // Takes the decoded data, however that is cut.
-class ChunkVerifier final : public Digest {
+class ChunkVerifier final : public Sha256Digest {
  public:
   explicit ChunkVerifier(ChunkSignatures signatures) : signatures_(std::move(signatures)) {}
 
   // Each chunk must be announced before its data.
   void expect(std::vector<SignedChunk> chunks);
-  void update(ByteView bytes) override;
   // Returns nothing: see forged().
   ByteVector finish() override { return {}; }
   // Whether a chunk that is complete has had a wrong signature.
   bool forged() const { return forged_; }
 
  private:
+  std::uint64_t part_left() const override;
+  void advance(std::size_t bytes) override;
   void check_complete_chunks();
 
   ChunkSignatures signatures_;
   std::deque<SignedChunk> expected_;  // the size of the first one is what remains of it
-  Sha256 digest_;                     // of the first one
   bool forged_ = false;
 };
 

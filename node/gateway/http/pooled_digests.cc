@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/event.h"
 #include "base/pool.h"
 
 namespace vnetfs::gateway {
@@ -29,7 +30,7 @@ struct PooledDigests::Queue : std::enable_shared_from_this<Queue> {
     if (--running > 0) return;
     hashed.clear();
     if (!waiting.empty()) start_job();
-    job_ended.wake();
+    job_ended.notify_all();
   }
 
   Pool& pool;
@@ -40,7 +41,7 @@ struct PooledDigests::Queue : std::enable_shared_from_this<Queue> {
   std::size_t running = 0;  // digests
   std::vector<Buffer> waiting;
   std::size_t waiting_bytes = 0;
-  WaitPoint job_ended;
+  Event job_ended;
 };
 
 PooledDigests::PooledDigests(Env& env) : queue_(std::make_shared<Queue>(env)) {}
@@ -71,9 +72,9 @@ Task<Status> PooledDigests::update(ByteView bytes) {
   co_return Status();
 }
 
-Task<Status> PooledDigests::update_shared(Buffer bytes) {
+Task<Status> PooledDigests::update_shared(Buffer bytes, std::size_t waiting_max) {
   if (hash_on_loop(bytes)) co_return Status();
-  co_return co_await enqueue(std::move(bytes), kSharedBytesMax);
+  co_return co_await enqueue(std::move(bytes), waiting_max);
 }
 
 Task<Status> PooledDigests::enqueue(Buffer bytes, std::size_t waiting_max) {
@@ -81,19 +82,17 @@ Task<Status> PooledDigests::enqueue(Buffer bytes, std::size_t waiting_max) {
   queue_->waiting_bytes += std::max(bytes.size(), Buffer::kAlignment);
   queue_->waiting.push_back(std::move(bytes));
   if (queue_->running == 0) queue_->start_job();
-  while (queue_->waiting_bytes >= waiting_max) {
-    const bool woken = co_await queue_->job_ended.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (queue_->waiting_bytes >= waiting_max) CO_RETURN_IF_ERROR(co_await await_job());
   co_return Status();
 }
 
 Task<Status> PooledDigests::flush() {
-  while (queue_->running > 0) {
-    const bool woken = co_await queue_->job_ended.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (hashing()) CO_RETURN_IF_ERROR(co_await await_job());
   co_return Status();
 }
+
+bool PooledDigests::hashing() const { return queue_->running > 0; }
+
+Task<Status> PooledDigests::await_job() { return queue_->job_ended.notified(); }
 
 }  // namespace vnetfs::gateway

@@ -30,9 +30,13 @@ class PooledDigests {
   // Copies the bytes if they cannot be hashed at once.
   Task<Status> update(ByteView bytes);
   // Keeps the buffer until it is hashed. Its bytes must not be changed.
-  Task<Status> update_shared(Buffer bytes);
+  Task<Status> update_shared(Buffer bytes, std::size_t waiting_max = kSharedBytesMax);
   // After it has succeeded, the digests have seen all bytes, and no other thread uses them.
   Task<Status> flush();
+  // Whether another thread uses the digests.
+  bool hashing() const;
+  // Returns when the present job has ended. The next one may have begun.
+  Task<Status> await_job();
 
  private:
   struct Queue;

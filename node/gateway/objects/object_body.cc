@@ -15,35 +15,73 @@ constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr std::size_t kSha256Digits = 64;
 // Tiny chunks would otherwise take far more memory than the block of data with which they wait.
 constexpr std::size_t kSignedChunksWaitingMax = 256;
+// Chunks that wait for their hashes stay in the window of the upload, which limits their memory. With two of them, the
+// pool has work while the loop is busy.
+constexpr std::size_t kChunkBytesWaitingMax = 8 * kMiB;
 
 }  // namespace
 
 ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures)
-    : connection_(connection), digests_(connection.env()), md5_(digests_.add(make_md5())) {
+    : connection_(connection),
+      digests_(connection.env()),
+      md5_(static_cast<StitchedDigests*>(digests_.add(std::make_unique<StitchedDigests>()))) {
+  digests_.before_hashing([this] { exchange_chunks(); });
   const HttpRequest& request = connection.request();
   const std::string_view payload = request.header("x-amz-content-sha256");
   if (payload.starts_with("STREAMING-")) {
     std::optional<ChunkSignatures> verified;
     if (payload.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) {
       verified = signatures;
-      verifier_ = static_cast<ChunkVerifier*>(digests_.add(std::make_unique<ChunkVerifier>(signatures)));
-      digests_.before_hashing([this] { announce_chunks(); });
+      auto verifier = std::make_unique<ChunkVerifier>(signatures);
+      verifier_ = verifier.get();
+      add_sha256(std::move(verifier));
     }
     chunks_.emplace(std::move(verified));
     buffer_.resize(kDecodeBuffer);
     length_expected_ = parse_number(request.header("x-amz-decoded-content-length"));
   } else if (payload.size() == kSha256Digits) {
     sha256_expected_ = std::string(payload);
-    sha256_ = digests_.add(make_checksum("x-amz-checksum-sha256"));
+    auto digest = std::make_unique<Sha256Digest>();
+    sha256_ = digest.get();
+    add_sha256(std::move(digest));
   }
   if (std::ranges::count(request.headers, "content-md5", &HttpField::name) > 0)
     md5_expected_ = request.header("content-md5");
   expect_checksum(request);
 }
 
-void ObjectBody::announce_chunks() {
+void ObjectBody::add_sha256(std::unique_ptr<Sha256Digest> digest) {
+  if (connection_.env().pool().stitches_hashes()) return md5_->add(std::move(digest));
+  digests_.add(std::move(digest));
+}
+
+void ObjectBody::exchange_chunks() {
+  if (chunk_digests_) std::ranges::copy(chunk_digests_->take(), std::back_inserter(hashed_chunks_));
+  if (!verifier_) return;
   verifier_->expect(chunks_->take_signed());
   if (verifier_->forged()) refused_ = &s3::kSignatureDoesNotMatch;
+}
+
+// Without stitching, it is faster to hash several chunks at once.
+Task<node::ChunkHashes*> ObjectBody::hash_chunks(ByteView read, std::size_t chunk_size) {
+  if (chunk_digests_ || ended_ || read.size() != length_ || !connection_.env().pool().stitches_hashes())
+    co_return nullptr;
+  const Status flushed = co_await digests_.flush();
+  if (!flushed.ok()) co_return nullptr;
+  auto digests = std::make_unique<ChunkDigests>(chunk_size);
+  digests->update(read);
+  chunk_digests_ = digests.get();
+  md5_->add(std::move(digests));
+  co_return this;
+}
+
+Task<Result<Id>> ObjectBody::next_hash(std::size_t size) {
+  while (hashed_chunks_.empty() && digests_.hashing()) CO_RETURN_IF_ERROR(co_await digests_.await_job());
+  if (hashed_chunks_.empty()) exchange_chunks();
+  CHECK(!hashed_chunks_.empty() && hashed_chunks_.front().size == size);
+  const Id hash = hashed_chunks_.front().hash;
+  hashed_chunks_.pop_front();
+  co_return hash;
 }
 
 void ObjectBody::expect_checksum(const HttpRequest& request) {
@@ -100,8 +138,9 @@ Task<Result<node::Piece>> ObjectBody::read_piece(MutableBytes into, Buffer share
     co_return piece;
   }
   length_ += piece.bytes;
-  auto hashing =
-      shared.empty() ? digests_.update(into.first(piece.bytes)) : digests_.update_shared(shared.slice(0, piece.bytes));
+  const std::size_t waiting_max = chunk_digests_ ? kChunkBytesWaitingMax : PooledDigests::kSharedBytesMax;
+  auto hashing = shared.empty() ? digests_.update(into.first(piece.bytes))
+                                : digests_.update_shared(shared.slice(0, piece.bytes), waiting_max);
   CO_RETURN_IF_ERROR(co_await std::move(hashing));
   if (verifier_ && chunks_->signed_waiting() >= kSignedChunksWaitingMax) CO_RETURN_IF_ERROR(co_await digests_.flush());
   co_return piece;
@@ -136,7 +175,8 @@ Task<Result<std::size_t>> ObjectBody::read_end() {
 }
 
 Status ObjectBody::check_end() {
-  if (verifier_) announce_chunks();
+  if (chunk_digests_) chunk_digests_->finish();
+  exchange_chunks();
   if (refused_) return refuse(*refused_);
   const ByteVector md5 = md5_->finish();
   labels_.etag = to_hex(md5);

@@ -2,6 +2,7 @@
 // stored that differs from what the client has signed.
 #pragma once
 
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,7 +17,7 @@
 
 namespace vnetfs::gateway {
 
-class ObjectBody final : public node::ByteSource {
+class ObjectBody final : public node::ByteSource, public node::ChunkHashes {
  public:
   // `signatures`: for bodies with signed chunks; the others do not need it.
   ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures = ChunkSignatures());
@@ -24,6 +25,7 @@ class ObjectBody final : public node::ByteSource {
 
   Task<Result<node::Piece>> read(MutableBytes into) override { return read_piece(into, Buffer()); }
   Task<Result<node::Piece>> read_shared(Buffer into) override { return read_piece(into.writable(), into); }
+  Task<node::ChunkHashes*> hash_chunks(ByteView read, std::size_t chunk_size) override;
   // The headers with checksums describe something else than this body.
   void ignore_checksums() { checksum_ = nullptr; }
   // Reads the whole body. `too_large` if it has more than `max` bytes.
@@ -42,8 +44,11 @@ class ObjectBody final : public node::ByteSource {
   Task<Result<node::Piece>> read_piece(MutableBytes into, Buffer shared);
   Task<Result<std::size_t>> read_decoded(MutableBytes into);
   Task<Result<std::size_t>> read_end();
-  // Hands the chunks that have begun to the verifier, which the pool must not be using.
-  void announce_chunks();
+  Task<Result<Id>> next_hash(std::size_t size) override;
+  void add_sha256(std::unique_ptr<Sha256Digest> digest);
+  // Hands the signed chunks that have begun to the verifier, and takes the hashes of the stored ones that have ended.
+  // The pool must not be hashing.
+  void exchange_chunks();
   void expect_checksum(const HttpRequest& request);
   Status check_end();
   Status refuse(const S3Error& error);
@@ -59,8 +64,11 @@ class ObjectBody final : public node::ByteSource {
   HttpField checksum_expected_;  // an empty value follows behind the body
   std::optional<std::uint64_t> length_expected_;
   PooledDigests digests_;
-  Digest *md5_, *sha256_ = nullptr, *checksum_ = nullptr;
+  StitchedDigests* md5_;
+  Digest *sha256_ = nullptr, *checksum_ = nullptr;
   ChunkVerifier* verifier_ = nullptr;
+  ChunkDigests* chunk_digests_ = nullptr;
+  std::list<ChunkDigests::Chunk> hashed_chunks_;  // that next_hash() has not returned yet
   ContentLabels labels_;
   std::uint64_t length_ = 0;
   bool ended_ = false;

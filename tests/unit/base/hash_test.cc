@@ -4,6 +4,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/limits.h"
 #include "base/mac.h"
 #include "tests/unit/test.h"
 
@@ -69,6 +70,43 @@ TEST_CASE("hashing in pieces equals hashing the whole, and finish() resets the h
     }
     EXPECT(sha.finish() == sha256(bytes));
   }
+}
+
+TEST_CASE("MD5 has the published result") {
+  Md5 md5;
+  md5.update(as_bytes("message digest"));
+  EXPECT_EQ(to_hex(md5.finish()), "f96b697d7cb7938d525a2f31aaf161d0");
+}
+
+TEST_CASE("stitched hashes equal separate ones, wherever their blocks begin") {
+  ByteVector bytes(3000);
+  for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<std::uint8_t>(i * i / 7);
+  const ByteView all(bytes);
+  for (std::size_t count = 1; count <= Md5::kStitchedMax; ++count) {
+    for (std::size_t size = 0; size < 700; ++size) {
+      const std::size_t md5_had = size * 7 % 64, had[] = {size % 67, size / 3 % 64};
+      Md5 md5, plain_md5;
+      Sha256 first, second;
+      const std::array<Sha256*, 2> stitched = {&first, &second};
+      md5.update(all.subspan(100 - md5_had, md5_had));
+      for (std::size_t i = 0; i < count; ++i) stitched[i]->update(all.subspan(100 - had[i], had[i]));
+      md5.update(all.subspan(100, size), std::span(stitched).first(count));
+      md5.update(all.subspan(100 + size), std::span(stitched).first(count));
+      plain_md5.update(all.subspan(100 - md5_had));
+      EXPECT(md5.finish() == plain_md5.finish());
+      for (std::size_t i = 0; i < count; ++i) EXPECT(stitched[i]->finish() == sha256(all.subspan(100 - had[i])));
+    }
+  }
+}
+
+TEST_CASE("stitched hashes count more bits than fit into a word") {
+  const ByteVector bytes(4 * kMiB + 1, 'x');
+  Md5 md5;
+  Sha256 sha;
+  Sha256* const stitched = &sha;
+  for (int i = 0; i < 129; ++i) md5.update(bytes, std::span(&stitched, 1));
+  EXPECT_EQ(to_hex(md5.finish()), "b1c57aeb6bad46da9c3c726093f4ab14");
+  EXPECT_EQ(sha.finish().hex(), "cf0e3bf5ecb7270ff90de27a3cf9ab1c9fb82ad96e67fd38b6a4b91b5c844e0c");
 }
 
 TEST_CASE("hashing on several threads at once gives the same result") {

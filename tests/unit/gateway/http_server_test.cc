@@ -14,7 +14,28 @@ namespace {
 constexpr std::uint16_t kHttpPort = 80;
 constexpr std::uint64_t kLargeResponse = 64 * kMiB;
 
-// Answers "/large" with many bytes, "/open" with a body of unknown length, and the others with the body of the request.
+constexpr std::size_t kHashedChunk = 100 * kKiB + 1, kReadBeforeHashing = 777;
+
+// Reads a body as an upload does. Returns the hashes that it offers for its chunks, one on each line.
+Task<Result<std::string>> read_chunk_hashes(ObjectBody& body) {
+  ByteVector chunk(kHashedChunk);
+  CO_ASSIGN_OR_RETURN(node::Piece piece, co_await body.read(MutableBytes(chunk).first(kReadBeforeHashing)));
+  std::size_t size = piece.bytes;
+  node::ChunkHashes* hashes = co_await body.hash_chunks(ByteView(chunk).first(size), kHashedChunk);
+  if (!hashes) co_return Code::unsupported;
+  std::string lines;
+  while (piece.bytes > 0) {
+    CO_ASSIGN_OR_RETURN(piece, co_await body.read(MutableBytes(chunk).subspan(size)));
+    size += piece.bytes;
+    if (size == 0 || (size < kHashedChunk && piece.bytes > 0)) continue;
+    CO_ASSIGN_OR_RETURN(const Id hash, co_await hashes->next_hash(std::exchange(size, 0)));
+    lines += to_hex(hash.bytes) + "\n";
+  }
+  co_return lines;
+}
+
+// Answers "/large" with many bytes, "/open" with a body of unknown length, "/hashes" with those of the request's
+// chunks, and the others with its body.
 Task<void> answer_request(HttpConnection& http) {
   const std::string path = http.request().path;
   if (const std::string key(http.request().header("key")); !key.empty()) http.set_authenticated(key, false);
@@ -31,7 +52,8 @@ Task<void> answer_request(HttpConnection& http) {
   } else {
     const ChunkSignatures none;
     ObjectBody body(http, none);
-    auto text = co_await body.read_text(1 * kMiB);
+    auto reading = path == "/hashes" ? read_chunk_hashes(body) : body.read_text(1 * kMiB);
+    auto text = co_await std::move(reading);
     std::string echo = text.ok() ? *text : "refused";
     Status sent = co_await http.respond(HttpResponse(), std::move(echo));
     if (!sent.ok()) http.close();
@@ -201,4 +223,22 @@ TEST_CASE("a connection can be used again after a body with checksums behind it"
   REQUIRE(first != std::string::npos);
   EXPECT(twice.received.ends_with("\r\n\r\nhello"));
   EXPECT(twice.received.find("\r\n\r\nhello", first + 1) != std::string::npos);
+}
+
+TEST_CASE("a body hashes its chunks in the pass that checks its own hash") {
+  for (const std::size_t size : {kHashedChunk - 1, kHashedChunk, kHashedChunk + 1, 30 * kHashedChunk + 63}) {
+    std::string content(size, 0), expected = "\r\n\r\n";
+    for (std::size_t i = 0; i < size; ++i) content[i] = static_cast<char>(i * i / 7);
+    for (std::size_t at = 0; at < size; at += kHashedChunk)
+      expected += to_hex(sha256(as_bytes(content.substr(at, kHashedChunk))).bytes) + "\n";
+    const std::string header = "PUT /hashes HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(size) +
+                               "\r\nx-amz-content-sha256: " + to_hex(sha256(as_bytes(content)).bytes) + "\r\n\r\n";
+    Visit intact(header + content), altered(header + "!" + content.substr(1));
+    ServedWorld served;
+    served.start(make_visit, intact);
+    served.start(make_visit, altered);
+    served.world.run_for(seconds(10));
+    EXPECT(intact.received.ends_with(expected));
+    EXPECT(altered.received.ends_with("\r\n\r\nrefused"));
+  }
 }
