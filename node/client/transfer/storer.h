@@ -33,7 +33,7 @@ struct StoreOptions {
   Change change;
   std::uint8_t replicas = 0;  // copies of each chunk; 0: the directory's policy
   Duration record_timeout = seconds(30);
-  // Memory for chunks that are not durable yet. Half of it is one batch.
+  // Memory for chunks that are not durable yet. A batch takes at most half of it.
   std::size_t window_bytes = 48 * kMiB;
   std::size_t pipeline_bytes = 32 * kMiB;
   TransferMemory* memory = nullptr;           // narrows both to a single chunk if it has nothing to spare; may be null

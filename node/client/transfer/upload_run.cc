@@ -12,6 +12,9 @@ namespace {
 
 // Chunks recorded by one request.
 constexpr std::size_t kCopiesPerRequest = 64;
+// While the holders keep up, a batch ends at this size, so that little remains to be synced at the end of the file.
+// Otherwise it grows to half of the window, and a slow disk has fewer syncs.
+constexpr std::size_t kPromptBatchBytes = 12 * kMiB;
 
 Task<Status> set_chunk_id(chunker::StoredChunk& chunk, ChunkHashes& hashes, std::uint64_t salt) {
   CO_ASSIGN_OR_RETURN(const Id hash, co_await hashes.next_hash(chunk.header.plain_size));
@@ -90,7 +93,9 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   sent = {.chunk = chunk.id, .form = form_of(chunk.header), .stored = std::move(chunk.stored)};
   batch_->staging.spawn(stage(sent));
   const bool old = env_.now() - batch_->begun >= options_.batch_lasts;
-  if (old || batch_->held >= sender_.window(options_.window_bytes / 2)) CO_RETURN_IF_ERROR(close_batch());
+  const bool full = batch_->held >= sender_.window(options_.window_bytes / 2);
+  const bool holders_wait = closed_batches_.empty() && batch_->held >= kPromptBatchBytes;
+  if (old || full || holders_wait) CO_RETURN_IF_ERROR(close_batch());
   co_return Status();
 }
 
