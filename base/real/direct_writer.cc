@@ -28,43 +28,23 @@ int write_all(int descriptor, std::uint64_t offset, ByteView bytes) {
 
 int write_staged(int descriptor, const PagedWrite::Range& pages) {
   Buffer block = Buffer::allocate(kStagedBytes + 1);
-  std::uint64_t written = 0;
-  std::size_t staged = 0;
-  for (ByteView rest : pages.pieces) {
-    while (!rest.empty()) {
-      const ByteView next = rest.first(std::min(rest.size(), kStagedBytes - staged));
-      std::memcpy(block.writable().data() + staged, next.data(), next.size());
-      staged += next.size();
-      rest = rest.subspan(next.size());
-      if (staged < kStagedBytes && written + staged < pages.size) continue;
-      if (const int error = write_all(descriptor, pages.offset + written, block.view().first(staged))) return error;
-      written += staged;
-      staged = 0;
-    }
+  for (std::size_t done = 0; done < pages.bytes.size(); done += kStagedBytes) {
+    const std::size_t size = std::min(pages.bytes.size() - done, kStagedBytes);
+    std::memcpy(block.writable().data(), pages.bytes.data() + done, size);
+    if (const int error = write_all(descriptor, pages.offset + done, block.view().first(size))) return error;
   }
   return 0;
 }
 
 }  // namespace
 
-PagedWrite::PagedWrite(std::uint64_t offset, std::span<const ByteView> pieces) {
-  std::uint64_t end = offset;
-  for (ByteView piece : pieces) end += piece.size();
-  constexpr std::uint64_t kPage = Buffer::kAlignment;
-  head.offset = offset;
-  pages.offset = std::min(end, (offset + kPage - 1) / kPage * kPage);
-  tail.offset = std::max(pages.offset, end / kPage * kPage);
-  for (ByteView rest : pieces) {
-    while (!rest.empty()) {
-      Range& range = offset < pages.offset ? head : offset < tail.offset ? pages : tail;
-      const std::uint64_t range_end = offset < pages.offset ? pages.offset : offset < tail.offset ? tail.offset : end;
-      const std::size_t size = std::min<std::uint64_t>(rest.size(), range_end - offset);
-      range.pieces.push_back(rest.first(size));
-      range.size += size;
-      rest = rest.subspan(size);
-      offset += size;
-    }
-  }
+PagedWrite::PagedWrite(std::uint64_t offset, ByteView bytes) {
+  constexpr std::size_t kPage = Buffer::kAlignment;
+  const std::size_t before = std::min<std::size_t>(bytes.size(), (kPage - offset % kPage) % kPage);
+  const std::size_t whole = (bytes.size() - before) / kPage * kPage;
+  head = {offset, bytes.first(before)};
+  pages = {offset + before, bytes.subspan(before, whole)};
+  tail = {offset + before + whole, bytes.subspan(before + whole)};
 }
 
 // The flag cannot be set for the caller's descriptor, which other threads read from.

@@ -3,8 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
-#include <vector>
 
 #include "base/bytes.h"
 
@@ -13,11 +11,11 @@ namespace vnetfs {
 // A write, divided at the boundaries of pages. Only whole pages can bypass the cache, and the bytes around the write
 // must not be written again: they may be durable already.
 struct PagedWrite {
-  PagedWrite(std::uint64_t offset, std::span<const ByteView> pieces);
+  PagedWrite(std::uint64_t offset, ByteView bytes);
 
   struct Range {
-    std::uint64_t offset = 0, size = 0;
-    std::vector<ByteView> pieces;
+    std::uint64_t offset = 0;
+    ByteView bytes;
   };
   Range head, pages, tail;
 };

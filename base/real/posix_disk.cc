@@ -230,15 +230,28 @@ class PosixFile final : public File {
     return done;
   }
 
+  // The small pieces of a streamed file stay in the cache. They are headers, which are read again soon.
   Status write_now(std::uint64_t offset, std::span<const ByteView> pieces) const {
     auto is_large = [](ByteView piece) { return piece.size() >= kStreamedPieceMin; };
-    if (!opened_.streamed || std::ranges::none_of(pieces, is_large)) return write_pieces_now(offset, pieces);
-    const PagedWrite write(offset, pieces);
-    RETURN_IF_ERROR(write_pieces_now(write.head.offset, write.head.pieces));
+    while (opened_.streamed) {
+      const std::span<const ByteView> small(pieces.begin(), std::ranges::find_if(pieces, is_large));
+      if (small.size() == pieces.size()) break;
+      RETURN_IF_ERROR(write_pieces_now(offset, small));
+      offset += total(small);
+      RETURN_IF_ERROR(write_past_cache_now(offset, pieces[small.size()]));
+      offset += pieces[small.size()].size();
+      pieces = pieces.subspan(small.size() + 1);
+    }
+    return write_pieces_now(offset, pieces);
+  }
+
+  Status write_past_cache_now(std::uint64_t offset, ByteView bytes) const {
+    const PagedWrite write(offset, bytes);
+    RETURN_IF_ERROR(write_pieces_now(write.head.offset, {&write.head.bytes, 1}));
     const int error = write_direct(descriptor_, write.pages);
     if (error != 0 && error != ENOTSUP) return file_error(error, "write", path_);
-    if (error != 0) RETURN_IF_ERROR(write_pieces_now(write.pages.offset, write.pages.pieces));
-    return write_pieces_now(write.tail.offset, write.tail.pieces);
+    if (error != 0) RETURN_IF_ERROR(write_pieces_now(write.pages.offset, {&write.pages.bytes, 1}));
+    return write_pieces_now(write.tail.offset, {&write.tail.bytes, 1});
   }
 
   Status write_pieces_now(std::uint64_t offset, std::span<const ByteView> pieces) const {

@@ -37,6 +37,8 @@ Task<void> append_streamed(Env& env) {
     const ByteView bytes = ByteView(expected).subspan(offset);
     const std::array pieces = {bytes.first(64), ByteView(), bytes.subspan(64, size - 70), bytes.last(6)};
     REQUIRE((co_await file.write_durable(offset, pieces)).ok());
+    ByteVector header(pieces.front().size());
+    if (bypasses_cache(directory.path())) EXPECT(file.read_cached(offset, header).ok());
   }
   ByteVector got(expected.size() + 1);
   if (bypasses_cache(directory.path()))
@@ -53,20 +55,16 @@ TEST_CASE("a write is divided at the boundaries of pages, and covers no byte aro
   const ByteVector bytes(20'000);
   for (const std::uint64_t offset : {0, 1, 4095, 4096, 10'000}) {
     for (const std::size_t size : {0, 1, 4095, 4096, 4097, 8192, 20'000}) {
-      const std::array pieces = {ByteView(bytes).first(size / 3), ByteView(bytes).subspan(size / 3, size - size / 3)};
-      const PagedWrite write(offset, pieces);
+      const PagedWrite write(offset, ByteView(bytes).first(size));
       std::size_t done = 0;
       for (const PagedWrite::Range* range : {&write.head, &write.pages, &write.tail}) {
         EXPECT_EQ(range->offset, offset + done);
-        for (const ByteView piece : range->pieces) {
-          EXPECT(piece.data() == bytes.data() + done);
-          done += piece.size();
-        }
-        EXPECT_EQ(range->offset + range->size, offset + done);
+        EXPECT(range->bytes.data() == bytes.data() + done);
+        done += range->bytes.size();
       }
       EXPECT_EQ(done, size);
-      EXPECT(std::max(write.head.size, write.tail.size) < 4096);
-      if (write.pages.size > 0) EXPECT_EQ((write.pages.offset | write.pages.size) % 4096, 0);
+      EXPECT(std::max(write.head.bytes.size(), write.tail.bytes.size()) < 4096);
+      if (!write.pages.bytes.empty()) EXPECT_EQ((write.pages.offset | write.pages.bytes.size()) % 4096, 0);
     }
   }
 }
