@@ -158,8 +158,10 @@ Task<Status> StoreCore::checkpoint() {
 // --- reading records ---
 
 namespace {
-// Ranges of longer records are read separately. Shorter records are read as a whole, which is as fast.
+// Ranges of longer records are read separately, unless they begin in the first block. Shorter records are read as a
+// whole, which is as fast.
 constexpr std::uint32_t kWholeBytes = 128 * kKiB;
+constexpr std::size_t kCacheLine = 64;
 
 Error damage(const char* what) { return Error(Code::damaged, what); }
 
@@ -184,16 +186,28 @@ Status clamp_range(std::uint64_t& offset, std::uint64_t& length, std::uint32_t s
   return Status();
 }
 
-Task<Result<StoredValue>> read_whole(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
-                                     Id id, Location location, std::uint64_t offset, std::uint64_t length) {
-  std::uint64_t most = std::min(core.catalog.record_bytes(location), segment->end - location.offset());
-  Buffer buffer = Buffer::allocate(static_cast<std::size_t>(most));
+std::uint64_t end_of_block(std::uint64_t end) {
+  return (end + kChunkCheckBlock - 1) / kChunkCheckBlock * kChunkCheckBlock;
+}
+
+// One read for the header and the value up to the end of the range. A small value is read whole.
+Task<Result<StoredValue>> read_from_start(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
+                                          Id id, Location location, std::uint64_t offset, std::uint64_t length) {
+  const std::uint32_t hint = location.length_hint();
+  const std::uint64_t covered = hint <= kWholeBytes || length >= hint ? hint : end_of_block(offset + length);
+  const std::uint64_t prefix = value_prefix_bytes(hint, core.encrypted());
+  const std::uint64_t most =
+      std::min({core.catalog.record_bytes(location), segment->end - location.offset(), prefix + covered});
+  // Hashing and copying are faster if the value begins at a cache line.
+  const std::size_t padding = hint <= kWholeBytes ? 0 : -prefix % kCacheLine;
+  Buffer buffer = Buffer::allocate(padding + most).slice(padding, most);
   CO_ASSIGN_OR_RETURN(std::size_t got, co_await file->read_at(location.offset(), buffer.writable()));
   ByteView view = buffer.view().first(got);
   std::optional<RecordHeader> header = decode_value_of(core, *segment, id, view);
   if (!header) co_return damage("the record header is damaged");
-  if (header->prefix_bytes() + header->length > got) co_return damage("the record is truncated");
-  MutableBytes value = buffer.writable().subspan(header->prefix_bytes(), header->length);
+  const std::size_t size = std::min<std::uint64_t>(header->length, covered);
+  if (header->prefix_bytes() + size > got) co_return damage("the record is truncated");
+  MutableBytes value = buffer.writable().subspan(header->prefix_bytes(), size);
   bool good = co_await verify(core, *header, view, 0, value);
   if (!good) co_return damage("the value does not match its checksum");
   CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
@@ -208,8 +222,7 @@ Task<Result<StoredValue>> read_range(StoreCore& core, std::shared_ptr<Segment> s
   if (!header) co_return damage("the record header is damaged");
   CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
   const std::uint64_t first = offset / kChunkCheckBlock * kChunkCheckBlock;
-  std::uint64_t last = (offset + length + kChunkCheckBlock - 1) / kChunkCheckBlock * kChunkCheckBlock;
-  last = std::min<std::uint64_t>(last, header->length);
+  const std::uint64_t last = std::min<std::uint64_t>(end_of_block(offset + length), header->length);
   Buffer buffer = Buffer::allocate(static_cast<std::size_t>(last - first));
   if (!buffer.empty()) {
     std::uint64_t at = location.offset() + header->prefix_bytes() + first;
@@ -247,9 +260,8 @@ Task<Result<StoredValue>> read_value(StoreCore& core, std::shared_ptr<Segment> s
   if (!file) {
     CO_ASSIGN_OR_RETURN(file, co_await core.files.open(segment));
   }
-  const std::uint32_t hint = location.length_hint();
-  if (hint <= kWholeBytes || (offset == 0 && length >= hint))
-    co_return co_await read_whole(core, std::move(segment), std::move(file), id, location, offset, length);
+  if (offset < kChunkCheckBlock || location.length_hint() <= kWholeBytes)
+    co_return co_await read_from_start(core, std::move(segment), std::move(file), id, location, offset, length);
   co_return co_await read_range(core, std::move(segment), std::move(file), id, location, offset, length);
 }
 

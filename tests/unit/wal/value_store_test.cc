@@ -541,3 +541,21 @@ TEST_CASE("a failed sync ends the process and fails every later call") {
   EXPECT(!ended->ok());
   EXPECT(!rig.machine.fail_stop_reason().empty());
 }
+
+TEST_CASE("a range that begins in the first block of a value takes one read") {
+  StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
+  rig.options.background = false;
+  REQUIRE(rig.open().ok());
+  const ByteVector bytes = bytes_of(4 * kMiB + 64, 1);
+  REQUIRE(rig.put(id_of(1), bytes).ok());
+  for (const std::uint64_t offset : {std::size_t(0), std::size_t(64), kChunkCheckBlock - 1}) {
+    for (const std::uint64_t length : {std::size_t(0), std::size_t(2), kChunkCheckBlock, bytes.size() - offset}) {
+      const std::uint64_t calls = rig.machine.drive().calls();
+      auto part = rig.get(id_of(1), offset, length);
+      REQUIRE(part.ok());
+      EXPECT(equal(part->bytes, ByteView(bytes).subspan(offset, length)));
+      EXPECT_EQ(rig.machine.drive().calls(), calls + 1);
+    }
+  }
+}
