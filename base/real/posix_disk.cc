@@ -22,6 +22,7 @@
 #include "base/real/direct_reader.h"
 #include "base/real/direct_writer.h"
 #include "base/real/disk_hardware.h"
+#include "base/real/read_ahead.h"
 #include "base/real/system_error.h"
 #include "base/yield.h"
 
@@ -219,9 +220,18 @@ class PosixFile final : public File {
   // Functions whose names end with `_now` block.
   Result<std::size_t> read_now(std::uint64_t offset, MutableBytes into) const {
     if (opened_.direct_reader && opened_.direct_reader->try_read(offset, into)) return into.size();
+    if (opened_.direct || opened_.in_memory) return read_pieces_now(offset, into, into.size());
+    const auto begun = std::chrono::steady_clock::now();
+    auto got = read_pieces_now(offset, into, read_ahead_.begin(descriptor_, offset, into.size()));
+    if (got.ok()) read_ahead_.end(*got, std::chrono::steady_clock::now() - begun);
+    return got;
+  }
+
+  Result<std::size_t> read_pieces_now(std::uint64_t offset, MutableBytes into, std::size_t piece_max) const {
     std::size_t done = 0;
     while (done < into.size()) {
-      ssize_t got = ::pread(descriptor_, into.data() + done, into.size() - done, static_cast<off_t>(offset + done));
+      const std::size_t size = std::min(into.size() - done, piece_max);
+      ssize_t got = ::pread(descriptor_, into.data() + done, size, static_cast<off_t>(offset + done));
       if (got < 0 && errno == EINTR) continue;
       if (got < 0) return failure("read");
       if (got == 0) break;
@@ -290,6 +300,7 @@ class PosixFile final : public File {
   const std::string path_;
   const int descriptor_;
   const Opened opened_;
+  mutable ReadAhead read_ahead_;
   bool cache_can_be_asked_ = true;  // the file system supports RWF_NOWAIT
 };
 
