@@ -51,6 +51,12 @@ def smuggling_and_floods(s3):
                     "Content-Length: 18446744073709551621"):
         found = statuses(s3.address, f"{put}{headers}\r\n\r\n0\r\n\r\n{hidden}")
         expect(found == [400], f"one refusal, and the end of the connection, for {headers!r}: {found}")
+    for cut_off in ("Content-Length: 5\r\n\r\nab", "Transfer-Encoding: chunked\r\n\r\n5\r\nab"):
+        with opened(s3.address) as connection:
+            connection.sendall((put + cut_off).encode())
+            connection.shutdown(socket.SHUT_WR)
+            answer = connection.makefile("rb").readline()
+        expect(answer.startswith(b"HTTP/1.1 400"), f"a body that is cut off is the client's fault: {answer}")
     last = "GET /_/health HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n"
     found = statuses(s3.address, f"GET /photos/o HTTP/1.1\r\nHost: h\r\nContent-Length: {len(hidden)}\r\n\r\n{hidden}{last}")
     expect(found == [401, 200], f"a body that is not read is no request, and the pipelined request behind it is one: {found}")

@@ -108,6 +108,11 @@ Status ObjectBody::refuse(const S3Error& error) {
   return Error(Code::invalid_argument, error.message);
 }
 
+Result<std::size_t> ObjectBody::refuse_if_cut_off(Result<std::size_t> read) {
+  if (read.is(Code::closed) || read.is(Code::end_of_stream)) return refuse(s3::kIncompleteBody).error();
+  return read;
+}
+
 Task<bool> ObjectBody::is_empty() {
   ByteVector first(1);
   auto piece = co_await read(first);
@@ -129,7 +134,7 @@ Task<Result<node::Piece>> ObjectBody::read_piece(MutableBytes into, Buffer share
   if (chunks_) {
     CO_ASSIGN_OR_RETURN(piece.bytes, co_await read_decoded(into));
   } else {
-    CO_ASSIGN_OR_RETURN(piece.bytes, co_await connection_.read_body(into));
+    CO_ASSIGN_OR_RETURN(piece.bytes, refuse_if_cut_off(co_await connection_.read_body(into)));
   }
   if (piece.bytes == 0) {
     CO_RETURN_IF_ERROR(co_await digests_.flush());
@@ -157,7 +162,8 @@ Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes into) {
     if (step->used > 0) continue;
     std::shift_left(buffer_.data(), buffer_.data() + end_, static_cast<std::ptrdiff_t>(begin_));
     end_ -= std::exchange(begin_, 0);
-    CO_ASSIGN_OR_RETURN(std::size_t count, co_await connection_.read_body(MutableBytes(buffer_).subspan(end_)));
+    const MutableBytes room = MutableBytes(buffer_).subspan(end_);
+    CO_ASSIGN_OR_RETURN(std::size_t count, refuse_if_cut_off(co_await connection_.read_body(room)));
     if (count == 0) co_return refuse(s3::kIncompleteBody).error();
     end_ += count;
   }
@@ -170,7 +176,7 @@ Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes into) {
 // Chunks with signatures or checksums can be sent inside those of HTTP, whose end must be read before the connection
 // can be used again. Other bytes behind the last chunk are ignored.
 Task<Result<std::size_t>> ObjectBody::read_end() {
-  CO_RETURN_IF_ERROR(co_await connection_.read_body(buffer_));
+  CO_RETURN_IF_ERROR(refuse_if_cut_off(co_await connection_.read_body(buffer_)));
   co_return std::size_t(0);
 }
 

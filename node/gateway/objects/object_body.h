@@ -52,6 +52,8 @@ class ObjectBody final : public node::ByteSource, public node::ChunkHashes {
   void expect_checksum(const HttpRequest& request);
   Status check_end();
   Status refuse(const S3Error& error);
+  // A connection that ends within the body is the client's fault, not the server's.
+  Result<std::size_t> refuse_if_cut_off(Result<std::size_t> read);
 
   HttpConnection& connection_;
   std::optional<AwsChunks> chunks_;
