@@ -159,7 +159,7 @@ Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions 
     co_return co_await files_.edit(std::move(path), std::move(request), std::move(options.change));
   }
   RangesSource source(std::move(edit.ranges));
-  // Chunks begin where those of a file that is stored as a whole would begin.
+  // With the offset, an upload stops as soon as the file would get too large.
   const std::uint64_t offset = request.ranges.size() == 1 ? request.ranges.front().offset : 0;
   AddContent add = [&](UploadRun& run) { return run.add_all(StreamPrefix(), source, offset); };
   co_return co_await upload(std::move(path), std::move(add), std::move(options), request);
