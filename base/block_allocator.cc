@@ -75,20 +75,21 @@ class Cache {
 
   std::uint8_t* take(std::size_t index) {
     std::lock_guard lock(mutex_);
-    FreeList& list = lists_[index];
-    if (list.blocks.empty()) return nullptr;
-    std::uint8_t* block = list.blocks.back();
-    list.blocks.pop_back();
-    list.untouched = std::min(list.untouched, list.blocks.size());
-    bytes_ -= SizeClass(index).size();
-    return block;
+    return lists_[index].blocks.empty() ? nullptr : pop(index);
   }
-  bool keep(std::size_t index, std::uint8_t* block) {
+  void keep(std::size_t index, std::uint8_t* block) {
     std::lock_guard lock(mutex_);
-    if (bytes_ + SizeClass(index).size() > kUnusedBlockBytesMax) return false;
     lists_[index].blocks.push_back(block);
     bytes_ += SizeClass(index).size();
-    return true;
+  }
+  // Unused blocks of at least `size` bytes, the largest first, as far as they exceed the limit.
+  Blocks take_surplus(std::size_t size) {
+    std::lock_guard lock(mutex_);
+    Blocks taken;
+    const std::size_t left = std::max(bytes_ - std::min(bytes_, size), kUnusedBlockBytesMax);
+    for (std::size_t index = lists_.size() - 1; bytes_ > left; --index)
+      while (bytes_ > left && !lists_[index].blocks.empty()) taken.emplace_back(SizeClass(index), pop(index));
+    return taken;
   }
   Blocks take_untouched() {
     std::lock_guard lock(mutex_);
@@ -113,6 +114,16 @@ class Cache {
     std::vector<std::uint8_t*> blocks;  // the most recently used last: it may still be in the CPU cache
     std::size_t untouched = 0;          // blocks at the front not used since take_untouched()
   };
+
+  std::uint8_t* pop(std::size_t index) {
+    FreeList& list = lists_[index];
+    std::uint8_t* block = list.blocks.back();
+    list.blocks.pop_back();
+    list.untouched = std::min(list.untouched, list.blocks.size());
+    bytes_ -= SizeClass(index).size();
+    return block;
+  }
+
   std::mutex mutex_;
   std::size_t bytes_ = 0;
   std::array<FreeList, std::bit_width(kLargestKept) * SizeClass::kPerDoubling> lists_;
@@ -129,14 +140,14 @@ Cache& cache() {
 std::uint8_t* allocate_block(std::size_t size) {
   if (!cached(size)) return static_cast<std::uint8_t*>(::operator new(size, kAlignment));
   const SizeClass wanted = SizeClass::of(size);
-  std::uint8_t* block = cache().take(wanted.index());
-  return block ? block : wanted.allocate();
+  if (std::uint8_t* block = cache().take(wanted.index())) return block;
+  for (const auto& [own, block] : cache().take_surplus(wanted.size())) own.release(block);
+  return wanted.allocate();
 }
 
 void free_block(std::uint8_t* block, std::size_t size) {
   if (!cached(size)) return ::operator delete(block, kAlignment);
-  const SizeClass own = SizeClass::of(size);
-  if (!cache().keep(own.index(), block)) own.release(block);
+  cache().keep(SizeClass::of(size).index(), block);
 }
 
 void free_unused_blocks() {

@@ -7,7 +7,7 @@
 
 namespace vnetfs {
 
-// The limit for unused blocks.
+// While more is unused, a new block displaces unused ones. So all blocks exceed the peak in use by at most this size.
 inline constexpr std::size_t kUnusedBlockBytesMax = std::size_t(64) << 20;
 
 // Aligned to 4 KiB. Free a block with the size that it was allocated with.

@@ -32,6 +32,24 @@ TEST_CASE("freed blocks are reused, and released after a period without use") {
   EXPECT_EQ(unused_block_bytes(), 0);
 }
 
+TEST_CASE("the blocks of a burst are kept for the next one, but give way to other sizes") {
+  free_unused_blocks();
+  free_unused_blocks();
+  const auto burst = [](std::size_t size, std::size_t total) {
+    std::vector<std::uint8_t*> blocks(total / size);
+    for (std::uint8_t*& block : blocks) block = allocate_block(size);
+    const std::size_t unused = unused_block_bytes();
+    for (std::uint8_t* block : blocks) free_block(block, size);
+    return unused;
+  };
+  constexpr std::size_t kLimit = kUnusedBlockBytesMax;
+  burst(8 * kMiB, 3 * kLimit);
+  EXPECT_EQ(unused_block_bytes(), 3 * kLimit);
+  EXPECT_EQ(burst(8 * kMiB, 3 * kLimit), 0);
+  EXPECT_EQ(burst(16 * kMiB, kLimit), 2 * kLimit);
+  EXPECT_EQ(burst(4 * kMiB, 3 * kLimit), kLimit);
+}
+
 TEST_CASE("the cache counts its blocks by size") {
   free_unused_blocks();
   free_unused_blocks();
