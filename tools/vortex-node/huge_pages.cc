@@ -60,6 +60,10 @@ void* take(extent_hooks_t*, void* at, std::size_t size, std::size_t alignment, b
   return memory;
 }
 
+// Agrees, as the allocator's own hook does on Linux. But that one first sets up the calling thread if it has only freed
+// memory so far, and for that it allocates, while it holds the lock that this needs.
+bool merge(extent_hooks_t*, void*, std::size_t, void*, std::size_t, bool, unsigned) { return false; }
+
 void advise_all(int advice) {
   for (Region& region : regions)
     if (void* memory = region.memory) ::madvise(memory, region.size, advice);
@@ -90,6 +94,7 @@ void enable_huge_pages() {
   if (mallctl("arena.0.extent_hooks", &hooks, &size, nullptr, 0) != 0) return;
   default_hooks = own_hooks = *hooks;
   own_hooks.alloc = take;
+  own_hooks.merge = merge;
   hooks = &own_hooks;
   for (unsigned i = 0; i < arenas; ++i)
     mallctl(("arena." + std::to_string(i) + ".extent_hooks").c_str(), nullptr, nullptr, &hooks, sizeof(hooks));
