@@ -38,9 +38,10 @@ Workers::~Workers() {
 
 void Workers::submit(Job& job) {
   if (outstanding_++ == 0) guard_.emplace(loop_.context().get_executor());
-  std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   waiting_.push(job);
   if (waiting_.size <= idle_) {
+    lock.unlock();  // the thread may run at once, and would wait for it
     submitted_.notify_one();
   } else if (threads_.size() < threads_max_) {
     SignalsBlocked blocked;
@@ -66,9 +67,10 @@ void Workers::serve() {
 
 // Jobs that finish while the loop is busy are delivered together.
 void Workers::finish(Job& job) {
-  std::lock_guard lock(finished_->mutex);
+  std::unique_lock lock(finished_->mutex);
   bool first = finished_->jobs.size == 0;
   finished_->jobs.push(job);
+  lock.unlock();  // as in submit()
   if (!first) return;
   asio::post(loop_.context(), [finished = finished_] {
     if (finished->owner != nullptr) finished->owner->deliver();
