@@ -132,6 +132,7 @@ std::vector<Buffer> make_shards(CodePolicy code, const ChunkId& chunk, ByteView 
     }
     header.checksum = xxh3(out);
     encode_shard_header(header, shards[header.index].writable().first(kHeaderSize));
+    shards[header.index].keep_block_checksums();  // for its frame and its store, while it is in the processor's cache
   }
   return shards;
 }
