@@ -14,6 +14,8 @@
 
 namespace vnetfs {
 
+class Pool;
+
 struct Address {
   std::string host;  // a name or a numeric address; IPv6 without brackets
   std::uint16_t port = 0;
@@ -39,6 +41,12 @@ class Connection {
   // progress. Errors are reported by the next write().
   virtual bool writes_now() const { return false; }
   virtual std::size_t write_now(std::span<const ByteView>) { return 0; }
+  // Threads for large transfers, or null. One of them may run read_now() and another one write_now(), while the loop
+  // uses the other direction or closes the connection.
+  virtual Pool* transfer_threads() const { return nullptr; }
+  // If there are such threads: reads what has arrived without waiting, and returns the number of bytes. Not while
+  // read_some() is in progress. Errors and the end of the stream are reported by the next read_some().
+  virtual std::size_t read_now(MutableBytes) { return 0; }
   // How many of the written bytes the peer has acknowledged; 0 if that is not known. With megabytes in the buffers of
   // the system, a write can wait for minutes although the peer reads all the time.
   virtual std::uint64_t bytes_delivered() const { return 0; }

@@ -7,6 +7,7 @@
 #include "base/loop_scheduler.h"
 #include "base/yield.h"
 #include "net/channel.h"
+#include "net/large_transfers.h"
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/recovery.h"
@@ -69,7 +70,7 @@ Task<void> Channel::read_loop() {
     }
     MutableBytes free_space = parser_.free_space();
     const std::size_t frame_size = parser_.under_way();
-    auto size = co_await connection_->read_some(free_space);
+    auto size = co_await read_into(*connection_, free_space, parser_);
     if (!open()) break;
     if (!size.ok()) {
       can_send_goodbye_ = false;

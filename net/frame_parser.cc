@@ -91,6 +91,12 @@ void FrameParser::received(std::size_t size) {
   ended_before_ = ended_;
 }
 
+// The checksums are kept for the store or the next frame that gets the payload.
+void FrameParser::checksum_payload() {
+  const bool checked = state_ == State::payload && (frame_.header.flags & kFlagPayloadChecksum);
+  if (checked && payload_.size() > kChunkCheckBlock) payload_.keep_block_checksums();
+}
+
 Result<Frame*> FrameParser::next() {
   release();
   while (state_ != State::done) {
@@ -145,14 +151,12 @@ Result<bool> FrameParser::read_body() {
 
 Result<bool> FrameParser::read_payload() {
   if (payload_filled_ < payload_.size()) return false;
+  checksum_payload();
   frame_.payload = std::exchange(payload_, Buffer());
   payload_filled_ = 0;
-  if (frame_.header.flags & kFlagPayloadChecksum) {
-    // For the store or the next frame that gets the payload.
-    if (frame_.payload.size() > kChunkCheckBlock) frame_.payload.keep_block_checksums();
-    if (payload_checksum(frame_.payload) != frame_.header.payload_checksum)
-      return Error(Code::bad_message, "payload checksum mismatch");
-  }
+  if ((frame_.header.flags & kFlagPayloadChecksum) &&
+      payload_checksum(frame_.payload) != frame_.header.payload_checksum)
+    return Error(Code::bad_message, "payload checksum mismatch");
   state_ = State::done;
   return true;
 }

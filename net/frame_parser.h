@@ -32,6 +32,9 @@ class FrameParser {
   // Where to read the next bytes; never empty.
   MutableBytes free_space();
   void received(std::size_t size);
+  // Does the costly part of checking a payload, which next() does otherwise. Call it when the free space has been
+  // filled, and before received(). It may run on another thread, while only the const methods and shrink() are used.
+  void checksum_payload();
 
   // The next complete frame, or null if more bytes are needed; valid until the next call of next() or free_space().
   // After an error the next frame cannot be found: close the connection.

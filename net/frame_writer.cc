@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "net/large_transfers.h"
+
 namespace vnetfs::net {
 
 namespace {
@@ -75,7 +77,7 @@ Task<Status> FrameWriter::run() {
     if (batch_.empty()) queue_.take(batch_);
     write_begun_ = context_.env.now();
     writing_ = true;
-    Status written = co_await connection_.write(batch_.pieces());
+    Status written = co_await write_batch(connection_, batch_);
     writing_ = false;
     end_batch();
     if (!written.ok()) co_return written;
@@ -94,6 +96,7 @@ void FrameWriter::write_now() {
   if (!connection_.writes_now()) return wake_.wake();
   if (!batch_.empty() || queue_.empty()) return;
   queue_.take(batch_);
+  if (is_large_transfer(connection_, batch_.bytes())) return wake_.wake();
   std::size_t written = connection_.write_now(batch_.pieces());
   if (written == batch_.bytes()) return end_batch();
   batch_.skip(written);

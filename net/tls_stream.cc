@@ -101,14 +101,31 @@ Task<Status> TlsStream::fetch(std::size_t wanted) {
   auto size = co_await inner_->read_some(buffers_.receive_space(wanted));
   if (size.is(Code::end_of_stream)) co_return Error(Code::closed, "TLS: connection closed without close_notify");
   if (!size.ok()) co_return std::move(size).error();
-  buffers_.received(*size);
-  receive_limit_ -= std::min(receive_limit_, *size);
+  received(*size);
   co_return Status();
+}
+
+void TlsStream::received(std::size_t size) {
+  buffers_.received(size);
+  receive_limit_ -= std::min(receive_limit_, size);
+}
+
+// Returns the part of an earlier record that did not fit the reader's buffer.
+std::size_t TlsStream::take_plain(MutableBytes into) {
+  const std::size_t size = std::min(into.size(), plain_.size() - plain_at_);
+  if (size == 0) return 0;
+  std::memcpy(into.data(), plain_.data() + plain_at_, size);
+  plain_at_ += size;
+  if (plain_at_ == plain_.size()) {
+    plain_ = ByteVector();
+    plain_at_ = 0;
+  }
+  return size;
 }
 
 // Data before a failure or the end is valid and returned first; the next call reports the failure.
 std::size_t TlsStream::decrypt(MutableBytes into) {
-  std::size_t total = 0;
+  std::size_t total = take_plain(into);
   while (total < into.size() && !failure_ && !read_end_) {
     auto size = tls_record_size(buffers_.incoming.bytes());
     if (!size.ok()) {
@@ -154,22 +171,12 @@ Status TlsStream::handle_notice(TlsContent content, ByteView bytes) {
   if (notice.end) read_end_ = Error(Code::end_of_stream);
   if (!notice.key_update) return Status();
   opening_->renew();
-  key_update_requested_ |= notice.update_requested;
+  if (notice.update_requested) key_update_requested_ = true;
   return Status();
 }
 
 Task<Result<std::size_t>> TlsStream::read_some(MutableBytes into) {
   CHECK(established_ && !into.empty());
-  if (plain_at_ < plain_.size()) {
-    std::size_t size = std::min(into.size(), plain_.size() - plain_at_);
-    std::memcpy(into.data(), plain_.data() + plain_at_, size);
-    plain_at_ += size;
-    if (plain_at_ == plain_.size()) {
-      plain_ = ByteVector();
-      plain_at_ = 0;
-    }
-    co_return size;
-  }
   while (true) {
     std::size_t size = decrypt(into);
     if (size > 0) co_return size;
@@ -177,6 +184,18 @@ Task<Result<std::size_t>> TlsStream::read_some(MutableBytes into) {
     if (read_end_) co_return *read_end_;
     CO_RETURN_IF_ERROR(co_await fetch(into.size()));
   }
+}
+
+std::size_t TlsStream::read_now(MutableBytes into) {
+  CHECK(established_);
+  std::size_t total = decrypt(into);
+  while (total < into.size() && !failure_ && !read_end_ && receive_limit_ > 0) {
+    const std::size_t size = inner_->read_now(buffers_.receive_space(into.size() - total));
+    if (size == 0) break;
+    received(size);
+    total += decrypt(into.subspan(total));
+  }
+  return total;
 }
 
 class TlsStream::Source {
@@ -230,10 +249,10 @@ void TlsStream::seal(TlsContent content, std::span<const ByteView> pieces) {
 
 // Announces a new key and uses it from then on. The peer need not do the same.
 void TlsStream::renew_key() {
+  key_update_requested_ = false;
   ByteView piece(kTlsKeyUpdate);
   seal(TlsContent::handshake, std::span<const ByteView>(&piece, 1));
   sealing_->renew();
-  key_update_requested_ = false;
 }
 
 // Writes as many records as fit the buffer.
@@ -280,16 +299,16 @@ Task<Status> TlsStream::write(std::span<const ByteView> pieces) {
 std::size_t TlsStream::write_now(std::span<const ByteView> pieces) {
   Source source(pieces);
   std::size_t size = source.left();
-  // More than one record takes too long for the loop thread.
-  if (!can_write() || size == 0 || size > kTlsPlainMax || pieces.size() > kGathered || buffers_.outgoing.size() > 0)
-    return 0;
-  encrypt(source);
-  CHECK(source.left() == 0);
-  ByteView piece = buffers_.outgoing.bytes();
-  buffers_.outgoing.used(inner_->write_now(std::span<const ByteView>(&piece, 1)));
-  if (buffers_.outgoing.size() == 0) return size;
-  last_byte_sealed_ = true;
-  return size - 1;
+  if (!can_write() || buffers_.outgoing.size() > 0) return 0;
+  while (source.left() > 0) {
+    encrypt(source);
+    ByteView piece = buffers_.outgoing.bytes();
+    buffers_.outgoing.used(inner_->write_now(std::span<const ByteView>(&piece, 1)));
+    last_byte_sealed_ = buffers_.outgoing.size() > 0;
+    if (last_byte_sealed_) return size - source.left() - 1;
+  }
+  buffers_.end_send();
+  return size;
 }
 
 Task<Status> TlsStream::finish() {

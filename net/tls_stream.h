@@ -2,6 +2,7 @@
 // and a truncated stream is distinguished from a finished one.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <span>
@@ -46,9 +47,11 @@ class TlsStream final : public Connection {
   Task<Result<std::size_t>> read_some(MutableBytes into) override;
   Task<Status> write(std::span<const ByteView> pieces) override;
   bool writes_now() const override { return inner_->writes_now(); }
-  // Writes everything or nothing, and only what fits a single record. If the connection accepts only a part of the
-  // record, the last byte is reported as not written, so that write() is called and sends the rest.
+  // If the connection accepts only a part of the records, their last byte is reported as not written, so that write()
+  // is called and sends the rest.
   std::size_t write_now(std::span<const ByteView> pieces) override;
+  Pool* transfer_threads() const override { return inner_->transfer_threads(); }
+  std::size_t read_now(MutableBytes into) override;
   // Tells the peer that no more data follows. The last call of a writer.
   Task<Status> finish();
   // Without a notice: the peer sees a truncated stream unless finish() was called.
@@ -66,6 +69,8 @@ class TlsStream final : public Connection {
 
   void establish();
   Task<Status> fetch(std::size_t wanted = 0);
+  void received(std::size_t size);
+  std::size_t take_plain(MutableBytes into);
   std::size_t decrypt(MutableBytes into);
   Result<std::size_t> open_record(ByteView record, MutableBytes into);
   Status handle_notice(TlsContent content, ByteView bytes);
@@ -94,7 +99,8 @@ class TlsStream final : public Connection {
   std::size_t receive_limit_ = kUnlimited;
   std::uint64_t records_per_key_ = kRecordsPerKey;
   bool established_ = false;
-  bool key_update_requested_ = false;  // the peer has requested a new key from us
+  // The peer has requested a new key from us. The only state that reads and writes share.
+  std::atomic<bool> key_update_requested_ = false;
   bool writing_ = false;
   bool write_broken_ = false;
   bool finished_ = false;

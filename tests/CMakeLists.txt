@@ -62,8 +62,9 @@ endfunction()
 # The tests of other modules run in the simulator, which has a single thread.
 set(modules base net wal chunker dht node)
 if(VORTEX_SANITIZE STREQUAL "thread")
-  set(modules base wal chunker)
+  set(modules base net wal chunker)
   # Only the files with tests that use threads, and what they need.
+  set(threaded_net "large_transfers_test")
   set(threaded_wal ".*_kill_test|value_store_model")
   set(threaded_chunker "pipeline_test|support")
 else()

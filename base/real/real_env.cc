@@ -81,7 +81,7 @@ class RealEnv final : public Env {
   RealEnv(asio::io_context& context, const RealOptions& options)
       : loop_(context),
         log_(clock_, options.log_sink != nullptr ? *options.log_sink : stderr_sink_, options.log_level),
-        network_(loop_, clock_, options.listener),
+        network_(loop_, clock_, options.listener, pool_threads(options)),
         disk_(loop_, options.disk_threads),
         pool_(loop_, pool_threads(options)) {}
   ~RealEnv() override { log_.flush_suppressed(); }

@@ -9,14 +9,17 @@
 #include <asio/buffer.hpp>
 #include <asio/ip/tcp.hpp>
 #include <asio/steady_timer.hpp>
+#include <atomic>
 #include <cerrno>
 #include <fstream>
+#include <mutex>
 #include <sstream>
 #include <utility>
 
 #include "base/network.h"
 #include "base/real/operation.h"
 #include "base/real/system_error.h"
+#include "base/real/thread_pool.h"
 
 namespace vnetfs {
 
@@ -96,7 +99,8 @@ Error stream_error(int number, std::string_view action, const Address& peer) {
 // Reads and writes are tried immediately and use the reactor only if they would block.
 class TcpConnection final : public Connection {
  public:
-  TcpConnection(Loop& loop, TcpSocket socket) : socket_(std::move(socket)), reading_(loop), writing_(loop) {
+  TcpConnection(Loop& loop, TcpSocket socket, std::shared_ptr<Pool> transfer_threads)
+      : socket_(std::move(socket)), transfer_threads_(std::move(transfer_threads)), reading_(loop), writing_(loop) {
     asio::error_code ignored;
     socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
     socket_.set_option(asio::socket_base::keep_alive(true), ignored);
@@ -110,6 +114,7 @@ class TcpConnection final : public Connection {
     if (state.cancelled() != asio::cancellation_type::none) co_return Code::cancelled;
     if (closed_) co_return Code::closed;
     CHECK(!reading_.running());
+    if (read_error_ != 0) co_return stream_error(read_error_, "read from", peer_);
     if (read_filled_buffer_ && read_in_turn_ < kStreamBytesPerTurn) {
       ssize_t got = ::recv(socket_.native_handle(), into.data(), into.size(), MSG_DONTWAIT);
       if (got == 0) co_return Code::end_of_stream;
@@ -167,21 +172,41 @@ class TcpConnection final : public Connection {
 
   std::size_t write_now(std::span<const ByteView> pieces) override {
     CHECK(!writing_.running());
+    const std::lock_guard lock(writing_now_);
     if (closed_) return 0;
     Unsent rest{pieces};
-    ssize_t sent = send_some(socket_.native_handle(), rest);
+    ssize_t sent = send_some(descriptor_, rest);
     const std::size_t bytes = sent < 0 ? 0 : static_cast<std::size_t>(sent);
     written_ += bytes;
     return bytes;
   }
 
+  Pool* transfer_threads() const override { return transfer_threads_.get(); }
+
+  std::size_t read_now(MutableBytes into) override {
+    CHECK(!reading_.running());
+    const std::lock_guard lock(reading_now_);
+    std::size_t total = 0;
+    while (total < into.size() && !closed_ && read_error_ == 0) {
+      const ssize_t got = ::recv(descriptor_, into.data() + total, into.size() - total, MSG_DONTWAIT);
+      // The system reports an error only once, and then the end of the stream.
+      if (got < 0 && !would_block(errno) && errno != EINTR) read_error_ = errno;
+      if (got <= 0) break;
+      total += static_cast<std::size_t>(got);
+    }
+    read_filled_buffer_ = total == into.size();
+    return total;
+  }
+
   std::uint64_t bytes_delivered() const override {
+    const std::uint64_t written = written_;  // first: what a transfer thread adds meanwhile must not seem delivered
     unsigned queued = 0;
     if (closed_ || ::ioctl(descriptor_, TIOCOUTQ, &queued) != 0) return 0;
-    return written_ - std::min<std::uint64_t>(written_, queued);
+    return written - std::min<std::uint64_t>(written, queued);
   }
 
   void close() override {
+    const std::scoped_lock lock(reading_now_, writing_now_);
     closed_ = true;
     asio::error_code ignored;
     socket_.close(ignored);  // pending operations end with operation_aborted
@@ -193,7 +218,10 @@ class TcpConnection final : public Connection {
  private:
   TcpSocket socket_;
   const int descriptor_ = socket_.native_handle();
-  std::uint64_t written_ = 0;
+  const std::shared_ptr<Pool> transfer_threads_;  // may be null
+  std::mutex reading_now_, writing_now_;          // keep the descriptor from being closed and reused during these calls
+  std::atomic<std::uint64_t> written_ = 0;
+  int read_error_ = 0;  // met by read_now()
   Address peer_, local_;
   bool closed_ = false;
   bool read_filled_buffer_ = true;                      // the last read filled its buffer
@@ -203,8 +231,12 @@ class TcpConnection final : public Connection {
 
 class TcpListener final : public Listener {
  public:
-  TcpListener(Loop& loop, TcpAcceptor acceptor, SharedListener* shared)
-      : loop_(loop), shared_(shared), acceptor_(std::move(acceptor)), accepting_(loop) {
+  TcpListener(Loop& loop, TcpAcceptor acceptor, SharedListener* shared, std::shared_ptr<Pool> transfer_threads)
+      : loop_(loop),
+        transfer_threads_(std::move(transfer_threads)),
+        shared_(shared),
+        acceptor_(std::move(acceptor)),
+        accepting_(loop) {
     asio::error_code ignored;
     local_ = address_of(acceptor_.local_endpoint(ignored));
     acceptor_.non_blocking(true, ignored);
@@ -222,7 +254,7 @@ class TcpListener final : public Listener {
       if (!error) acceptor_.accept(socket, error);
       if (!error && shared_) last_turn_ = ++shared_->turns().accepted;
       // The peer may have disconnected already; the first read reports it.
-      if (!error) co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
+      if (!error) co_return std::make_unique<TcpConnection>(loop_, std::move(socket), transfer_threads_);
       if (closed_) co_return Code::closed;
       if (error == asio::error::operation_aborted) co_return Code::cancelled;
       // The peer has disconnected before it was accepted, or another process was faster.
@@ -255,6 +287,7 @@ class TcpListener final : public Listener {
   }
 
   Loop& loop_;
+  const std::shared_ptr<Pool> transfer_threads_;
   SharedListener* const shared_;  // may be null
   std::uint64_t last_turn_ = 0;   // the number of the latest connection that this process accepted from it
   TcpAcceptor acceptor_;
@@ -263,6 +296,13 @@ class TcpListener final : public Listener {
   Operation accepting_;
 };
 }  // namespace
+
+TcpNetwork::TcpNetwork(Loop& loop, Clock& clock, SharedListener* shared, std::size_t transfer_threads)
+    : loop_(loop),
+      clock_(clock),
+      resolver_(loop),
+      shared_(shared),
+      transfer_threads_(std::make_shared<ThreadPool>(loop, transfer_threads)) {}
 
 // Each line has the name of an interface, eight counts for receiving and eight for sending. Both begin with the bytes.
 MachineTraffic TcpNetwork::traffic() const {
@@ -321,14 +361,14 @@ Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, Ad
     if (failure.is(Code::closed)) co_return Error(Code::unreachable, std::string(failure.message()));
     co_return failure;
   }
-  co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
+  co_return std::make_unique<TcpConnection>(loop_, std::move(socket), transfer_threads_);
 }
 
 Result<std::unique_ptr<Connection>> adopt_socket(Loop& loop, int descriptor) {
   TcpSocket socket(loop.context());
   asio::error_code error;
   socket.assign(tcp::v6(), descriptor, error);  // the protocol matters only for opening
-  if (!error) return std::make_unique<TcpConnection>(loop, std::move(socket));
+  if (!error) return std::make_unique<TcpConnection>(loop, std::move(socket), nullptr);
   ::close(descriptor);
   return system_error(error.value(), "use", "a socket");
 }
@@ -367,7 +407,7 @@ Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
   TcpAcceptor acceptor(loop_.context());
   asio::error_code error;
   acceptor.assign(local.protocol(), socket, error);
-  if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor), shared_);
+  if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor), shared_, transfer_threads_);
   ::close(socket);
   return system_error(error.value(), "listen on", at.to_string());
 }

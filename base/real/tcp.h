@@ -13,8 +13,7 @@ namespace vnetfs {
 
 class TcpNetwork final : public Network {
  public:
-  TcpNetwork(Loop& loop, Clock& clock, SharedListener* shared = nullptr)
-      : loop_(loop), clock_(clock), resolver_(loop), shared_(shared) {}
+  TcpNetwork(Loop& loop, Clock& clock, SharedListener* shared = nullptr, std::size_t transfer_threads = 1);
 
   // If a name has several addresses, they are tried one after another, all but the last for at most kAttemptMax.
   Task<Result<std::unique_ptr<Connection>>> connect(Address to) override;
@@ -29,6 +28,8 @@ class TcpNetwork final : public Network {
   Clock& clock_;
   Resolver resolver_;
   SharedListener* const shared_;
+  // Shared with the connections. In Env::pool(), their heartbeats could wait behind seconds of hashing.
+  const std::shared_ptr<Pool> transfer_threads_;
 };
 
 // Takes ownership of a connected stream socket, also if it fails. The addresses have a meaning only for TCP.

@@ -25,7 +25,9 @@ SimConnection::SimConnection(SimNetwork& network, Stream& stream, Stream::Side s
       local_(stream.local(side)),
       reader_(network.process().loop()),
       writer_(network.process().loop()),
-      writes_now_(network.fabric().options().writes_now || network.process().buggify("sim.write_now")) {
+      writes_now_(network.fabric().options().writes_now || network.process().buggify("sim.write_now")),
+      transfer_threads_(writes_now_ && network.process().buggify("sim.transfer_threads") ? &network.process().pool()
+                                                                                         : nullptr) {
   previous_ = network_.last_;
   (previous_ ? previous_->next_ : network_.first_) = this;
   network_.last_ = this;
@@ -72,6 +74,16 @@ void SimConnection::wake_writer() {
   network_.process().touch();
 }
 
+std::size_t SimConnection::read_now(MutableBytes into) {
+  std::size_t size = stream_ ? std::min(stream_->readable(side_), into.size()) : 0;
+  if (size == 0) return 0;
+  Fabric& fabric = network_.fabric();
+  double splits = fabric.options().read_splits;
+  if (size > 1 && splits > 0 && fabric.dice().chance(splits)) size = 1 + fabric.dice().below(size - 1);
+  stream_->read(side_, into.first(size));
+  return size;
+}
+
 Task<Result<std::size_t>> SimConnection::read_some(MutableBytes into) {
   CHECK(!into.empty());
   while (true) {
@@ -79,14 +91,7 @@ Task<Result<std::size_t>> SimConnection::read_some(MutableBytes into) {
       co_await network_.process().yield();
       co_return Code::closed;
     }
-    std::size_t size = std::min(stream_->readable(side_), into.size());
-    if (size > 0) {
-      Fabric& fabric = network_.fabric();
-      double splits = fabric.options().read_splits;
-      if (size > 1 && splits > 0 && fabric.dice().chance(splits)) size = 1 + fabric.dice().below(size - 1);
-      stream_->read(side_, into.first(size));
-      co_return size;
-    }
+    if (const std::size_t size = read_now(into)) co_return size;
     if (stream_->broken(side_)) co_return Error(Code::closed, "connection reset");
     if (stream_->finished(side_)) co_return Code::end_of_stream;
     bool woken = co_await reader_.wait();

@@ -24,6 +24,8 @@ class SimConnection final : public Connection {
   // See NetworkOptions.
   bool writes_now() const override { return writes_now_; }
   std::size_t write_now(std::span<const ByteView> pieces) override;
+  Pool* transfer_threads() const override { return transfer_threads_; }
+  std::size_t read_now(MutableBytes into) override;
   void close() override;
   Address peer() const override { return peer_; }
   Address local() const override { return local_; }
@@ -44,6 +46,7 @@ class SimConnection final : public Connection {
   const Address peer_, local_;
   WaitPoint reader_, writer_;
   const bool writes_now_;
+  Pool* const transfer_threads_;  // for some connections
   bool writing_ = false;
   bool write_broken_ = false;
   SimConnection* next_ = nullptr;  // in the network's list

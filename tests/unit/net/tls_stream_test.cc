@@ -186,6 +186,7 @@ TEST_CASE("data passed to write_now arrives once and completely, however much of
   TwoEnds world;
   std::size_t takes = 0;
   world.pipe.client = std::make_unique<EagerEnd>(std::move(world.pipe.client), world.pipe.to_server, takes);
+  world.pipe.to_server->capacity = SIZE_MAX;
   world.open();
   world.client->renew_keys_after(5);
   REQUIRE(world.client->writes_now());
@@ -193,11 +194,11 @@ TEST_CASE("data passed to write_now arrives once and completely, however much of
   Transfer there;
   FixedRandom dice(1);
   for (std::size_t round = 0; round < 200; ++round) {
-    ByteVector bytes = random_bytes(1 + dice.below(round % 50 == 49 ? 16'384 : 300), round);
+    ByteVector bytes = random_bytes(1 + dice.below(round % 25 == 24 ? 600'000 : 300), round);
     all.insert(all.end(), bytes.begin(), bytes.end());
     std::array<ByteView, 3> pieces = {ByteView(bytes).first(bytes.size() / 2), ByteView(),
                                       ByteView(bytes).subspan(bytes.size() / 2)};
-    takes = dice.below(2) == 0 ? 100'000 : dice.below(bytes.size() + 30);
+    takes = dice.below(2) == 0 ? SIZE_MAX : dice.below(bytes.size() + 30);
     std::size_t written = world.client->write_now(pieces);
     REQUIRE(written <= bytes.size());
     if (written == bytes.size()) continue;
@@ -213,10 +214,6 @@ TEST_CASE("data passed to write_now arrives once and completely, however much of
   world.group.spawn(TwoEnds::receive(*world.server, all.size(), there.bytes, there.received));
   world.run();
   EXPECT(equal(there.bytes, all));
-  // More than one record is not accepted.
-  ByteVector large(16'385);
-  ByteView piece(large);
-  EXPECT_EQ(world.client->write_now(std::span<const ByteView>(&piece, 1)), 0);
 }
 
 TEST_CASE("both directions work at the same time, with repeated key updates") {
