@@ -494,6 +494,9 @@ void draw_histories(Dice dice, MountHistories& histories) {
     histories.locked[i].cell = dice.one_in(3) ? 6000 : 10;
     if (dice.one_in(2)) histories.locked[i].lock = node::LockKind::whole;
   }
+  // These files nearly always have chunks, and patches.
+  for (EditedFile& file : histories.unlocked)
+    if (dice.one_in(3)) file.cell = 20'000;
 }
 
 void mount_histories(Run& run) {

@@ -45,13 +45,14 @@ class SimulatedMount final : public node::KernelCache {
   Task<Result<ByteVector>> read(File& file) {
     CO_ASSIGN_OR_RETURN(const node::FileStatus status, co_await mount_.status(file.inode()));
     Pages& pages = pages_[file.inode().id];
-    if (pages.bytes && pages.bytes->size() == status.size) co_return *pages.bytes;
+    if (pages.bytes && pages.bytes->size() == status.size && pages.missing.empty()) co_return *pages.bytes;
     const std::uint64_t drops = pages.drops;
     CO_ASSIGN_OR_RETURN(const std::vector<Buffer> parts, co_await files().read(file, 0, kFileMax));
     ByteVector bytes;
     for (const Buffer& part : parts) bytes.insert(bytes.end(), part.data(), part.data() + part.size());
-    if (pages.drops == drops) pages.bytes = bytes;
-    co_return bytes;
+    if (pages.drops != drops) co_return bytes;
+    pages.fill(std::move(bytes));
+    co_return *pages.bytes;
   }
   Task<Status> write(File& file, node::OpenFiles::WritePosition place, ByteVector bytes) {
     drop(file.inode());
@@ -64,18 +65,32 @@ class SimulatedMount final : public node::KernelCache {
   }
 
   Task<void> drop_pages(node::MountedInode& inode) override { co_return drop(inode); }
+  Task<void> drop_ranges(node::MountedInode& inode, std::vector<node::FileRange> ranges) override {
+    Pages& pages = pages_[inode.id];
+    pages.missing.insert(pages.missing.end(), ranges.begin(), ranges.end());
+    ++pages.drops;
+    co_return;
+  }
   Task<void> drop_attributes(node::MountedInode&) override { co_return; }
   Task<void> expire(std::vector<node::MountedInode*>) override { co_return; }
 
  private:
   static constexpr std::uint64_t kFileMax = 4 * kMiB;
   struct Pages {
+    // Takes only what is missing.
+    void fill(ByteVector read) {
+      if (!bytes || bytes->size() != read.size()) bytes = read;
+      for (const auto& [offset, length] : std::exchange(missing, {}))
+        for (std::size_t at = offset; at < std::min(offset + length, read.size()); ++at) (*bytes)[at] = read[at];
+    }
     std::optional<ByteVector> bytes;
+    std::vector<node::FileRange> missing;  // from `bytes`
     std::uint64_t drops = 0;
   };
   void drop(const node::MountedInode& inode) {
     Pages& pages = pages_[inode.id];
     pages.bytes.reset();
+    pages.missing.clear();
     ++pages.drops;
   }
 

@@ -248,12 +248,57 @@ def own_pages(one):
             os.pwrite(file, content[:4096], 0)
             expect(os.fstat(file).st_mtime_ns > changed, f"the time after write {turn}")
             expect(os.pread(file, 4096, 0) == content[:4096], "the first page")
-        with mmap.mmap(file, len(content)) as mapped:
-            resident = (ctypes.c_ubyte * (len(content) // mmap.PAGESIZE))()
-            start = ctypes.c_char.from_buffer(mapped)
-            expect(LIBC.mincore(ctypes.byref(start), ctypes.c_size_t(len(content)), resident) == 0, "mincore")
-            del start
-    expect(sum(page & 1 for page in resident) > len(resident) // 2, "the kernel has dropped the pages")
+        expect(resident_share(file) > 0.5, "the kernel has dropped the pages")
+
+
+def resident_share(file):
+    with mmap.mmap(file, 0) as mapped:
+        resident = (ctypes.c_ubyte * (len(mapped) // mmap.PAGESIZE))()
+        start = ctypes.c_char.from_buffer(mapped)
+        expect(LIBC.mincore(ctypes.byref(start), ctypes.c_size_t(len(mapped)), resident) == 0, "mincore")
+        del start
+    return sum(page & 1 for page in resident) / len(resident)
+
+
+def patched_pages(cluster, one, two):
+    """The kernel keeps the pages that another machine has not changed."""
+    content = bytearray(os.urandom(4 * MIB))
+    cluster.run("store", "-", "/patched", stdin=bytes(content))
+    with opened(one + "/patched", os.O_WRONLY) as writer, opened(two + "/patched", os.O_RDWR) as reader:
+        def keeps_pages():
+            expect(os.pread(reader, len(content), 0) == content, "the content before")
+            for at in (5000, 3 * MIB, 5000):
+                content[at:at + 4000] = os.urandom(4000)
+                os.pwrite(writer, content[at:at + 4000], at)
+                os.fsync(writer)
+                for _ in range(2):
+                    expect(os.pread(reader, 4000, at) == content[at:at + 4000], f"the bytes at {at}")
+                expect(os.fstat(reader).st_mtime_ns == os.fstat(writer).st_mtime_ns, "the time of modification")
+            return resident_share(reader) > 0.5
+
+        # A new cluster makes no patches before its metadata have all their replicas.
+        until("the kernel drops all pages", keeps_pages)
+        expect(os.pread(reader, len(content), 0) == content, "the content afterwards")
+
+
+def sent_to_clients(cluster):
+    metrics = b"".join(cluster.run("metrics", node=node) for node in (1, 2, 3)).decode()
+    return sum(map(float, re.findall(r"^vortex_client_sent_bytes_total (\S+)", metrics, re.MULTILINE)))
+
+
+def beside_writer(cluster, one):
+    """The backup of a running database fetches its file once."""
+    content = os.urandom(64 * MIB)
+    cluster.run("store", "-", "/running", stdin=content)
+    before = sent_to_clients(cluster)
+    with opened(one + "/running", os.O_WRONLY) as writer, opened(one + "/running", os.O_RDONLY) as reader:
+        for at in range(0, len(content), MIB):
+            page = at * 37 % len(content)
+            os.pwrite(writer, content[page:page + 4096], page)
+            os.fsync(writer)
+            expect(os.pread(reader, MIB, at) == content[at:at + MIB], f"the bytes at {at}")
+    fetched = (sent_to_clients(cluster) - before) / len(content)
+    expect(fetched <= 1.2, f"{fetched:.2f} bytes were fetched for each one that was read")
 
 
 def other_owner(cluster, one):
@@ -360,17 +405,13 @@ def by_handle(top, handle):
 
 def scattered_reads(cluster, one):
     """A database that reads pages of a compressed file gets their blocks, and neither whole chunks nor what follows."""
-    def sent():
-        metrics = b"".join(cluster.run("metrics", node=node) for node in (1, 2, 3)).decode()
-        return sum(map(float, re.findall(r"^vortex_client_sent_bytes_total (\S+)", metrics, re.MULTILINE)))
-
     table = b"".join(os.urandom(16) + bytes(16) for _ in range(1 << 18))
     cluster.run("store", "-", "/table", stdin=table)
-    before = sent()
+    before = sent_to_clients(cluster)
     with open(one + "/table", "rb", buffering=0) as file:
         for page in (100, 180, 30, 250, 400, 330, 600, 700, 650, 800):
             expect(os.pread(file.fileno(), 8192, page * 8192) == table[page * 8192:][:8192], f"page {page}")
-    expect(200_000 < sent() - before < 1_500_000, f"ten pages took {sent() - before} bytes")
+    expect(200_000 < sent_to_clients(cluster) - before < 1_500_000, f"ten pages took {sent_to_clients(cluster) - before} bytes")
 
 
 def file_handles(cluster):
@@ -435,6 +476,7 @@ def main():
                                      (unnamed, one, two), (overlay, cluster, one, two), (own_pages, one), (other_owner, cluster, one),
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
                                      (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster),
+                                     (patched_pages, cluster, one, two), (beside_writer, cluster, one),
                                      (many_names, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)

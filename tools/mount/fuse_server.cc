@@ -410,6 +410,18 @@ Task<void> FuseServer::drop_pages(node::MountedInode& inode) {
   if (use->shown_size() == offset + 1) use->watch.grown = false;
 }
 
+Task<void> FuseServer::drop_ranges(node::MountedInode& inode, std::vector<node::FileRange> ranges) {
+  node::FileUse use(open_files(), inode);
+  if (use->watch.grown) co_return co_await drop_pages(inode);
+  std::function<void()> work = [&, number = inodes_->number_of(inode)] {
+    fuse_lowlevel_notify_inval_inode(session_, number, -1, 0);
+    for (const auto& [offset, length] : ranges)
+      fuse_lowlevel_notify_inval_inode(session_, number, static_cast<off_t>(offset), static_cast<off_t>(length));
+  };
+  attributes_->note_dropped(inode, use->shown_size());
+  co_await notifier_.run(std::move(work));
+}
+
 // Without an offset, the pages stay.
 Task<void> FuseServer::drop_attributes(node::MountedInode& inode) { return notify(inode, -1); }
 

@@ -47,6 +47,7 @@ class FuseServer final : public node::KernelCache {
   Task<Status> serve(node::Mount& mount, std::function<void()> ready);
 
   Task<void> drop_pages(node::MountedInode& inode) override;
+  Task<void> drop_ranges(node::MountedInode& inode, std::vector<node::FileRange> ranges) override;
   Task<void> drop_pages_from(node::MountedInode& inode, off_t offset) { return notify(inode, offset); }
   Task<void> drop_attributes(node::MountedInode& inode) override;
   Task<void> expire(std::vector<node::MountedInode*> inodes) override;

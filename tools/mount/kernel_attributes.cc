@@ -27,7 +27,7 @@ KernelAttributes::Shown KernelAttributes::show(const node::MountedInode& inode, 
   if (written == nullptr && !inode.file) return shown;
   if (written == nullptr) written = &files_.put(status.number, Written());
   if (written->replies == 0 || written->modified == status.modified || reply == Reply::to_change) {
-    written->modified = status.modified;
+    if (std::exchange(written->modified, status.modified) != status.modified) written->bypassed = false;
     return shown;
   }
   --written->replies;
@@ -45,8 +45,15 @@ double KernelAttributes::name_timeout(const node::Mount::Entry& entry) const {
 
 void KernelAttributes::note_written(const node::MountedInode& inode, std::uint64_t size) {
   // The mount keeps small files itself.
-  if (Written* written = files_.find(node::inode_number(inode.id)))
-    written->replies = size > kInlineMax ? size / kBytesForReply : 0;
+  Written* written = files_.find(node::inode_number(inode.id));
+  if (written == nullptr) return;
+  written->replies = size > kInlineMax ? size / kBytesForReply : 0;
+  if (size == 0) written->bypassed = true;
+}
+
+void KernelAttributes::note_dropped(const node::MountedInode& inode, std::uint64_t size) {
+  const Written* written = files_.find(node::inode_number(inode.id));
+  if (written != nullptr && !written->bypassed) note_written(inode, size);
 }
 
 void KernelAttributes::note_look_up(int thread, const node::Mount::Entry& entry) {

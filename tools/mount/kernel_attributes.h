@@ -32,7 +32,10 @@ class KernelAttributes {
   double name_timeout(const node::Mount::Entry& entry) const;
   // The kernel drops all pages of a file when it learns another time of modification, also after its own writes. So
   // that time is kept from it, until it has asked so often that reading the file again is cheaper.
+  // `size`: of the file; 0 if the write has bypassed the pages.
   void note_written(const node::MountedInode& inode, std::uint64_t size);
+  // The same after a change of another client, for which the mount has the kernel drop the pages concerned.
+  void note_dropped(const node::MountedInode& inode, std::uint64_t size);
 
   // A system call looks a name up, and then asks for the attributes and the access control list. The look-up has
   // happened during that call, so it answers these, too.
@@ -44,6 +47,7 @@ class KernelAttributes {
   struct Written {
     node::FileTime modified = 0;  // that the kernel has
     std::uint64_t replies = 0;    // that may still keep another one from it
+    bool bypassed = false;        // only another one makes it drop pages that a write has outdated
   };
   struct Call {
     Id inode;

@@ -5,6 +5,7 @@
 
 #include "base/task.h"
 #include "node/client/mount/inode_table.h"
+#include "node/model/protocol/edit_request.h"
 
 namespace vnetfs::node {
 
@@ -13,6 +14,8 @@ class KernelCache {
   virtual ~KernelCache() = default;
   // Drops the pages of a file whose content another client has changed. Returns when that is done.
   virtual Task<void> drop_pages(MountedInode& inode) = 0;
+  // The same for the pages with these bytes at least, and the attributes. Returns when earlier calls are done, too.
+  virtual Task<void> drop_ranges(MountedInode& inode, std::vector<FileRange>) { return drop_pages(inode); }
   // Has the kernel ask for the attributes before it uses them again.
   virtual Task<void> drop_attributes(MountedInode& inode) = 0;
   // The same for several inodes. It must not wait for requests of the kernel: the task that calls this lets changes

@@ -11,15 +11,16 @@
 #include "base/event.h"
 #include "base/semaphore.h"
 #include "node/client/mount/file_status.h"
-#include "node/client/mount/read_ahead.h"
 #include "node/client/mount/write_back_state.h"
 #include "node/client/mount/write_buffer.h"
 #include "node/model/protocol/change.h"
+#include "node/model/protocol/edit_request.h"
 #include "node/model/schema/session.h"
 
 namespace vnetfs::node {
 
 struct MountedInode;
+struct VersionReader;
 
 // A program that locks ranges of a file, or an open file that is locked by flock().
 struct LockOwner {
@@ -65,9 +66,12 @@ struct FileWatch {
   bool has_pages = false;                    // the kernel may have some
   std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
   bool asking = false;
-  bool incomplete = false;  // some were read without a change that was not acknowledged yet
-  bool grown = false;       // another client has extended the file since pages were last dropped
-  Instant leased_at{};      // when a lease showed last that the file had not changed
+  bool incomplete = false;     // some were read without a change that was not acknowledged yet
+  bool grown = false;          // another client has extended the file since pages were last dropped
+  bool shrunk = false;         // or has truncated it
+  Instant leased_at{};         // when a lease showed last that the file had not changed
+  Instant ranges_dropped{};    // when only some pages were dropped last
+  std::list<FileRange> reads;  // that wait for chunks
 };
 
 // The state of a file that programs may read and write through shared memory (docs/design/interception.md).
@@ -95,11 +99,11 @@ struct OpenFile {
 
   // The inode as the cluster had it when it was last asked, or when it stored the last changes.
   Inode inode;
-  std::optional<ByteVector> content;  // of a small file, or patches; none: to be read
-  std::string handle;                 // empty: not looked up yet
-  Instant known_at{};                 // when that was
-  std::uint64_t states = 0;           // counts the states of the content
-  std::shared_ptr<ReadAhead> reader;
+  std::optional<ByteVector> content;      // of a small file, or patches; none: to be read
+  std::string handle;                     // empty: not looked up yet
+  Instant known_at{};                     // when that was
+  std::uint64_t states = 0;               // counts the states of the content
+  std::shared_ptr<VersionReader> reader;  // of that content, if any; only a cache
 
   // Changes that are being stored. If that fails, the same ones are sent again, since they may have been stored.
   WriteBuffer sending;

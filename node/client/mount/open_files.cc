@@ -1,4 +1,4 @@
-// Opening, reading and writing files. Storing the changes is in write_back.cc.
+// Opening and writing files. Reading is in file_reads.cc, and storing the changes in write_back.cc.
 #include "node/client/mount/open_files.h"
 
 #include <algorithm>
@@ -14,7 +14,6 @@ namespace vnetfs::node {
 namespace {
 // A file with more separate changes is stored before it is changed further.
 constexpr std::size_t kPiecesMax = 2048;
-constexpr Duration kChunksAskedAgain = milliseconds(200);
 // A file is pinned early after so many requests for its state: with a record of its own, it can have a read lease.
 constexpr unsigned kChecksBeforePin = 64;
 }  // namespace
@@ -149,10 +148,16 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
   return other && !first;
 }
 
-Task<void> OpenFiles::drop_pages(MountedInode& inode) {
+Task<void> OpenFiles::drop_ranges(MountedInode& inode, std::optional<std::vector<FileRange>> ranges) {
   FileUse use(*this, inode);
   ++use->dropping;
-  co_await kernel_.drop_pages(inode);
+  // The kernel ignores the reply with the smaller size after this, so it would keep the other pages.
+  if (std::exchange(use->watch.shrunk, false) || !ranges) {
+    co_await kernel_.drop_pages(inode);
+  } else {
+    co_await kernel_.drop_ranges(inode, std::move(*ranges));
+    use->watch.ranges_dropped = env_.now();
+  }
   decrease(use->dropping);
 }
 
@@ -172,14 +177,20 @@ Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   }
   if (!found.ok()) co_return found.error();
   const std::uint64_t size = use->shown_size();
+  std::optional<std::vector<FileRange>> changed;
+  const bool differs = found->inode.etag != use->inode.etag || found->inode.manifest != use->inode.manifest;
+  if (differs && inode.cached == use->inode.etag) changed = changed_ranges(*use, *found);
   if (!learn(inode, std::move(*found), asked)) co_return Status();
   inode.cached = use->inode.etag;
-  if (drop == DropPages::by_reply && use->shown_size() < size) co_return Status();
+  if (use->shown_size() < size) {
+    use->watch.shrunk = true;
+    if (drop == DropPages::by_reply && use->watch.ranges_dropped < asked) co_return Status();
+  }
   if (drop != DropPages::later) {
     inode.shown = use->inode.version;
-    co_await drop_pages(inode);
+    co_await drop_ranges(inode, std::move(changed));
   } else {
-    group_.spawn(drop_pages(inode));
+    group_.spawn(drop_ranges(inode, std::move(changed)));
   }
   co_return Status();
 }
@@ -192,7 +203,7 @@ Task<Status> OpenFiles::validate(MountedInode& inode, Duration valid, DropPages 
     CO_RETURN_IF_ERROR(co_await refresh(inode, drop));
   }
   // When this returns, the older ones are gone, too.
-  if (use->dropping > 0 && drop != DropPages::later) co_await drop_pages(inode);
+  if (use->dropping > 0 && drop != DropPages::later) co_await drop_ranges(inode, std::vector<FileRange>());
   co_return Status();
 }
 
@@ -239,34 +250,6 @@ OpenFiles::Descriptor OpenFiles::open_created(MountedInode& inode, Inode created
   return use;
 }
 
-std::shared_ptr<ReadAhead> OpenFiles::make_reader(const OpenFile& file) {
-  OpenedFile opened{.inode = file.inode, .path = file.handle};
-  if (file.inode.patched) opened.content = file.content;
-  auto reader = std::make_shared<FileReader>(env_, client_.files(), holders_, std::move(opened));
-  auto fetch = [reader](std::uint64_t offset, std::uint64_t length) { return reader->read(offset, length); };
-  return std::make_shared<ReadAhead>(env_, group_, file.inode.size, std::move(fetch), client_.files().link());
-}
-
-Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, std::uint64_t offset,
-                                                         std::uint64_t length) {
-  OpenFile& file = *inode.file;
-  std::vector<Buffer> out;
-  // The kernel may hold pages until this read is answered, so they are dropped later.
-  if (!file.readable()) CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
-  CO_RETURN_IF_ERROR(check_plaintext(file.inode));
-  if (offset >= file.inode.size) co_return out;
-  if (!file.inode.manifest) {
-    if (!file.content) co_return Error(Code::stale, "the content was replaced meanwhile");
-    const std::uint64_t count = std::min<std::uint64_t>(length, file.content->size() - offset);
-    out.push_back(Buffer::copy_of(ByteView(*file.content).subspan(offset, count)));
-    co_return out;
-  }
-  if (file.inode.patched && !file.content) co_return Error(Code::stale, "the content was replaced meanwhile");
-  if (!file.reader) file.reader = make_reader(file);
-  std::shared_ptr<ReadAhead> reader = file.reader;
-  co_return co_await reader->read(offset, length);
-}
-
 // The buffers do not tell which of their changes are acknowledged.
 Task<Status> OpenFiles::separate_changes(FileUse& use) {
   while (use->shows_changes() && use->has_unacknowledged()) CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
@@ -283,50 +266,6 @@ Task<Result<Inode>> OpenFiles::send_for(MountedInode& inode, MountClient::Reques
   co_return co_await request(use->handle);
 }
 
-Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t offset, std::uint64_t length) {
-  OpenFile& file = *use;
-  if (watched_.is_overdue(use.inode())) CO_RETURN_IF_ERROR(co_await watched_.refresh_watched(use));
-  file.watch.has_pages = true;
-  const Instant deadline = env_.now() + client_.timeout();
-  while (true) {
-    CO_RETURN_IF_ERROR(co_await separate_changes(use));
-    if (file.has_unacknowledged()) file.watch.incomplete = true;
-    if (offset >= file.shown_size() || length == 0) co_return std::vector<Buffer>();
-    const std::uint64_t wanted = std::min(length, file.shown_size() - offset), state = file.states;
-    auto stored = co_await read_stored(use.inode(), offset, wanted);
-    if (stored.is(Code::cancelled)) co_return stored;
-    // The content has changed while it was read, and with it what is stored and what is not.
-    const bool resized = std::min(offset + length, file.shown_size()) != offset + wanted;
-    if (file.states != state || resized || (file.shows_changes() && file.has_unacknowledged())) continue;
-    if (stored.is(Code::not_found)) {
-      // The chunks of an old version are gone, or the name in the handle.
-      file.reader.reset();
-      const bool pinned = file.pinned;
-      CO_RETURN_IF_ERROR(co_await refresh(use.inode(), DropPages::later));
-      if (file.states != state || file.pinned != pinned) continue;
-    }
-    // All holders of a chunk are busy or away.
-    if (!stored.ok() && may_succeed(stored.error()) && env_.now() + kChunksAskedAgain < deadline) {
-      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kChunksAskedAgain));
-      continue;
-    }
-    if (!stored.ok()) co_return stored;
-    if (file.has_unacknowledged()) file.watch.incomplete = true;
-    std::size_t have = 0;
-    for (const Buffer& part : *stored) have += part.size();
-    const bool changed = file.fresh.touches(offset, wanted) || file.sending.touches(offset, wanted);
-    if (!file.shows_changes() || (have == wanted && !changed)) co_return stored;
-    Buffer merged = Buffer::allocate(wanted);
-    MutableBytes into = merged.writable();
-    auto end = into.begin();
-    for (const Buffer& part : *stored) end = std::copy_n(part.data(), part.size(), end);
-    std::fill(end, into.end(), std::uint8_t(0));
-    file.sending.apply(offset, into);
-    file.fresh.apply(offset, into);
-    co_return std::vector<Buffer>(1, merged);
-  }
-}
-
 void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit reservation) {
   OpenFile& file = *use;
   const std::uint64_t end = file.size();
@@ -335,9 +274,11 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
   // Another client has extended the file since the kernel asked for its size.
   if (place.append && place.offset != end) group_.spawn(drop_pages(use.inode()));
   const std::size_t had = file.fresh.bytes();
-  file.fresh.write(place.append ? end : place.offset, bytes);
+  const FileRange written{place.append ? end : place.offset, bytes.size()};
+  file.fresh.write(written.offset, bytes);
   if (file.fresh.bytes() > had) file.fresh_reservation.push_back(std::move(reservation));
   write_back_.note_change(use.inode());
+  reads_.note_written(use.inode(), written);
   write_back_.store_if_many(use.inode());
 }
 

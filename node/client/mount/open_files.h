@@ -11,6 +11,7 @@
 #include "node/client/mount/buffered_entries.h"
 #include "node/client/mount/closed_files.h"
 #include "node/client/mount/directory_cache.h"
+#include "node/client/mount/file_reads.h"
 #include "node/client/mount/file_use.h"
 #include "node/client/mount/kernel_cache.h"
 #include "node/client/mount/lock_leases.h"
@@ -58,7 +59,9 @@ class OpenFiles {
   // Opens a file that was just created.
   Descriptor open_created(MountedInode& inode, Inode created);
 
-  Task<Result<std::vector<Buffer>>> read(Use& use, std::uint64_t offset, std::uint64_t length);
+  Task<Result<std::vector<Buffer>>> read(Use& use, std::uint64_t offset, std::uint64_t length) {
+    return reads_.read(use, offset, length);
+  }
   // `append`: at the end of the file, where the kernel assumes `offset`.
   struct WritePosition {
     std::uint64_t offset = 0;
@@ -106,6 +109,7 @@ class OpenFiles {
   Task<Status> stop();
 
   WriteBack& write_back() { return write_back_; }
+  FileReads& reads() { return reads_; }
   FileLocker& locks() { return locks_; }
   LockLeases& lock_leases() { return lock_leases_; }
   FileLeases& leases() { return leases_; }
@@ -119,7 +123,11 @@ class OpenFiles {
   // The same, unless a lease covers the file, or it was asked for within `valid`. Also waits for pages that are being
   // dropped since an earlier request.
   Task<Status> validate(MountedInode& inode, Duration valid, DropPages drop = DropPages::wait);
-  Task<void> drop_pages(MountedInode& inode);
+  Task<void> drop_pages(MountedInode& inode) { return drop_ranges(inode, std::nullopt); }
+  // Without ranges, it drops all pages.
+  Task<void> drop_ranges(MountedInode& inode, std::optional<std::vector<FileRange>> ranges);
+  // Afterwards, the buffered changes are either all acknowledged, or none is.
+  Task<Status> separate_changes(Use& use);
   // Changes were acknowledged or stored.
   void note_shown(MountedInode& inode);
   // True if a read lease shows that what is known of the file is current.
@@ -135,7 +143,6 @@ class OpenFiles {
   bool is_recent(MountedInode& inode, Duration valid);
   // True if a lease shows that the file can be read without asking; also takes what was known when it was closed.
   bool is_current_to_read(MountedInode& inode);
-  Task<Status> separate_changes(Use& use);
   void note_closed(MountedInode& inode);
   // `asked`: when the request began.
   bool learn(MountedInode& inode, LookedUp found, Instant asked);
@@ -144,9 +151,6 @@ class OpenFiles {
 
   // Afterwards the cluster has the content of the file, and its handle is known.
   Task<Status> prepare_copy(Use& use);
-
-  Task<Result<std::vector<Buffer>>> read_stored(MountedInode& inode, std::uint64_t offset, std::uint64_t length);
-  std::shared_ptr<ReadAhead> make_reader(const OpenFile& file);
 
   Env& env_;
   InodeTable& table_;
@@ -164,6 +168,7 @@ class OpenFiles {
   TaskGroup group_;
   const OpenFilesPart shared_;
   WriteBack write_back_{shared_};
+  FileReads reads_{shared_};
   FileLocker locks_{shared_};
   LockLeases lock_leases_{shared_};
   FileLeases leases_{shared_};

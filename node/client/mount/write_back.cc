@@ -108,6 +108,16 @@ FileEdit append_of(const WriteBuffer& changes) {
   return {.ranges = {{.bytes = join(changes.pieces().begin(), changes.pieces().end())}}, .append = true};
 }
 
+StoreOptions options_for_batch(MountClient& client, const OpenFile& file) {
+  StoreOptions options;
+  options.change = client.names().change(client.timeout());
+  options.change.operation = file.write_back.batch()->operation;
+  options.change.is_retry = file.write_back.batch()->is_retry;
+  options.change.in_place = true;
+  options.attributes.modified = file.written;
+  return options;
+}
+
 // Reads the bytes of a single range, which saves the copy that an edit has. The changes must outlive it, and not
 // change.
 class WrittenRange final : public ByteSource {
@@ -320,12 +330,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::un
   // Other clients have extended the file since these bytes were appended: they belong behind the new end.
   if (file.sending_appends && !begin_at(file.sending, file.inode.size)) conflict = true;
   if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
-  StoreOptions options;
-  options.change = client_.names().change(client_.timeout());
-  options.change.operation = file.write_back.batch()->operation;
-  options.change.is_retry = file.write_back.batch()->is_retry;
-  options.change.in_place = true;
-  options.attributes.modified = file.written;
+  StoreOptions options = options_for_batch(client_, file);
   std::string path = file.locked_handle();
   if (path.empty()) path = file.handle;
   if (path.empty()) {
@@ -336,6 +341,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::un
     options.change.only_if.etag = file.inode.etag;
   }
   const Instant asked = env_.now();
+  const std::uint64_t state = file.states;
   std::optional<Result<Inode>> stored;
   if (!conflict) stored = co_await send_small(inode, path, options);
   const bool small = stored.has_value();
@@ -369,6 +375,8 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::un
   }
   if (!stored->ok()) co_return stored->error();
   Inode& now = **stored;
+  // The response to a repeated request may be that of an attempt with a conflict.
+  if (conflict || options.change.is_retry || file.states != state) file.reader.reset();
   if (!has_attributes(now)) now.attributes = file.inode.attributes;
   if (!small) file.content.reset();
   if (file.lease.in_inode || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
@@ -396,8 +404,8 @@ void WriteBack::note_own(MountedInode& inode, Inode now) {
   // The kernel has the new content, and knows that it must ask for the attributes of a file that was written.
   if (inode.cached == file.inode.etag) inode.cached = now.etag;
   if (inode.shown == file.inode.version) inode.shown = now.version;
+  files_.reads().note_stored(file, now);
   file.inode = std::move(now);
-  file.reader.reset();
   file.sending = WriteBuffer();
   ++file.states;
 }
@@ -528,8 +536,6 @@ void WriteBack::discard(MountedInode& inode) {
 
 void WriteBack::give_up(MountedInode& inode, const Error& why) {
   discard(inode);
-  // A read that is under way would fill the size that the file had with zeros.
-  ++inode.file->states;
   ++losses_;
   ++inode.file->losses;
   inode.file->loss = why;

@@ -56,7 +56,7 @@ class WriteBack : OpenFilesPart {
   // After a request that was sent at this time has succeeded.
   void note_lease(MountedInode& inode, const Inode& now, Instant asked);
   // They, and no others, have led to this inode.
-  static void note_own(MountedInode& inode, Inode now);
+  void note_own(MountedInode& inode, Inode now);
   // `conflict`: other clients have changed the file since its state was read.
   Task<Status> send_content(MountedInode& inode, bool conflict, std::unique_ptr<EarlyUpload> early);
   Task<std::optional<Result<Inode>>> send_small(MountedInode& inode, std::string path, StoreOptions options);

@@ -84,6 +84,23 @@ void WriteBuffer::resize(std::uint64_t size) {
 
 void WriteBuffer::extend(std::uint64_t size) { end_ = std::max(end_, size); }
 
+void WriteBuffer::add(const WriteBuffer& later, std::uint64_t offset, std::uint64_t length) {
+  if (later.cut_) resize(*later.cut_);
+  extend(later.end_);
+  const std::uint64_t end = offset + length;
+  auto piece = later.pieces_.upper_bound(offset);
+  if (piece != later.pieces_.begin()) --piece;
+  for (; piece != later.pieces_.end() && piece->first < end; ++piece) {
+    const std::uint64_t from = std::max(piece->first, offset), to = std::min(end_of(*piece), end);
+    if (from >= to) continue;
+    if (piece->second.hole > 0) {
+      punch(from, to - from);
+    } else {
+      write(from, ByteView(piece->second.bytes).subspan(from - piece->first, to - from));
+    }
+  }
+}
+
 std::uint64_t WriteBuffer::size_after(std::uint64_t size) const {
   return std::max(std::min(size, cut_.value_or(size)), end_);
 }

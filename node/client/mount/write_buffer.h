@@ -25,6 +25,8 @@ class WriteBuffer {
   void resize(std::uint64_t size);
   // Makes the file at least this large.
   void extend(std::uint64_t size);
+  // Makes the later changes here, too. Of their pieces, it takes only what is in this range.
+  void add(const WriteBuffer& later, std::uint64_t offset, std::uint64_t length);
 
   bool empty() const { return pieces_.empty() && !cut_ && end_ == 0; }
   std::size_t bytes() const { return bytes_; }

@@ -7,6 +7,7 @@
 #include "chunker/form.h"
 #include "chunker/pack.h"
 #include "chunker/unpack.h"
+#include "node/client/transfer/chunk_cache.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/manifest_walk.h"
@@ -151,6 +152,8 @@ Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t fil
 Task<Result<Buffers>> ChunkReader::read_buffers(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                                 std::uint64_t count) {
   CHECK(from + count <= extent.length);
+  if (cache_ != nullptr)
+    if (auto cached = cache_->content(extent.chunk, extent.chunk_offset + from, count)) co_return Buffers(1, *cached);
   TokenCache* tokens = holders_.tokens();
   const bool may_ask = tokens && !file_.layout.empty();
   std::optional<net::ChunkToken> token;
@@ -177,7 +180,10 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
     if (range.ok() && !range->compressed) {
       if (total_size(range->buffers) != count)
         co_return Error(Code::damaged, "a chunk is shorter than its extent in the manifest");
-      co_return std::move(range->buffers);
+      if (cache_ == nullptr) co_return std::move(range->buffers);
+      const Buffer bytes = concatenate(range->buffers);
+      cache_->add_content(extent.chunk, extent.chunk_offset + from, bytes);
+      co_return Buffers(1, bytes);
     }
     extent.compressed = !keep_chunks_;  // or else each range would fetch all of it
   }
@@ -192,6 +198,7 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
     // The copies may have different forms.
     if (!part.is(Code::damaged) && !part.is(Code::unsupported) && !part.is(Code::invalid_argument))
       co_return part.error();
+    if (cache_ != nullptr) cache_->remove_index(extent.chunk);
   }
   entry->block_reads = kBlockReadsMax;
   CO_ASSIGN_OR_RETURN(Buffer plain, co_await read_plain(entry, extent, file_offset + from, count));
@@ -207,13 +214,25 @@ Task<Result<Buffer>> ChunkReader::read_blocks(chunker::Extent extent, std::uint6
   const std::uint64_t index_max = std::min<std::uint64_t>(chunker::BlockIndex::kBytesMax, extent.stored_size);
   const StoredRange beginning{extent.chunk, 0, index_max, false};
   WantedBytes wanted{.range = beginning, .large = large_enough_to_code(extent), .file_offset = file_offset};
-  CO_ASSIGN_OR_RETURN(const StoredBytes first, co_await get(wanted));
-  CO_ASSIGN_OR_RETURN(const auto index, chunker::BlockIndex::of_stored(concatenate(first.buffers)));
+  chunker::BlockIndex index;
+  if (const chunker::BlockIndex* cached = cache_ != nullptr ? cache_->index(extent.chunk) : nullptr) {
+    index = *cached;
+  } else {
+    CO_ASSIGN_OR_RETURN(const StoredBytes first, co_await get(wanted));
+    CO_ASSIGN_OR_RETURN(index, chunker::BlockIndex::of_stored(concatenate(first.buffers)));
+    if (cache_ != nullptr) cache_->add_index(extent.chunk, index);
+  }
   if (from + count > index.plain_size()) co_return Code::damaged;
   const chunker::BlockIndex::Range plain{from, count}, stored = index.stored_range(plain);
   wanted.range = StoredRange{extent.chunk, stored.offset, stored.length, false};
   CO_ASSIGN_OR_RETURN(const StoredBytes blocks, co_await get(std::move(wanted)));
-  co_return index.unpack(plain, concatenate(blocks.buffers));
+  if (cache_ == nullptr) co_return index.unpack(plain, concatenate(blocks.buffers));
+  const std::size_t begin = from - from % chunker::kBlockSize;
+  const std::size_t end = (from + count + chunker::kBlockSize - 1) / chunker::kBlockSize * chunker::kBlockSize;
+  const chunker::BlockIndex::Range all{begin, std::min(end, index.plain_size()) - begin};
+  CO_ASSIGN_OR_RETURN(const Buffer bytes, index.unpack(all, concatenate(blocks.buffers)));
+  cache_->add_content(extent.chunk, begin, bytes);
+  co_return bytes.slice(from - begin, count);
 }
 
 Task<Result<Buffer>> ChunkReader::read_plain(std::shared_ptr<Plain> entry, chunker::Extent extent,
@@ -222,7 +241,9 @@ Task<Result<Buffer>> ChunkReader::read_plain(std::shared_ptr<Plain> entry, chunk
   if (entry->bytes) co_return *entry->bytes;
   Result<Buffer> plain = co_await fetch_plain(extent, file_offset);
   if (plain.is(Code::cancelled)) co_return plain;
-  if (!plain.ok() || plain->size() == count || !keep_chunks_) plain_.erase(extent.chunk);
+  const bool kept = plain.ok() && plain->size() != count && keep_chunks_;
+  if (kept && cache_ != nullptr) cache_->add_content(extent.chunk, 0, *plain);
+  if (!kept || cache_ != nullptr) plain_.erase(extent.chunk);
   entry->bytes.emplace(plain);
   co_return plain;
 }
@@ -236,9 +257,12 @@ Task<Result<Buffer>> ChunkReader::fetch_plain(chunker::Extent extent, std::uint6
 }
 
 Task<Result<ByteVector>> ChunkReader::load(ChunkId node) {
+  if (const ByteVector* cached = cache_ != nullptr ? cache_->node(node) : nullptr) co_return *cached;
   WantedBytes wanted{.range = {.chunk = node}};
   auto held = co_await get(std::move(wanted));
-  co_return node_in(held, node);
+  Result<ByteVector> bytes = node_in(held, node);
+  if (bytes.ok() && cache_ != nullptr) cache_->add_node(node, *bytes);
+  co_return bytes;
 }
 
 }  // namespace vnetfs::node

@@ -32,6 +32,7 @@ class ChunkReader final : public chunker::NodeSource {
         holders_(holders),
         record_timeout_(options.record_timeout),
         keep_chunks_(options.keep_chunks),
+        cache_(options.cache),
         sources_(env, files, holders, options),
         file_(std::move(file)),
         renewing_(env.loop(), 1) {}
@@ -69,6 +70,7 @@ class ChunkReader final : public chunker::NodeSource {
   ChunkHolders& holders_;
   const Duration record_timeout_;
   const bool keep_chunks_;
+  ChunkCache* const cache_;  // may be null
   ChunkSources sources_;
   const ReadFile file_;
   Semaphore renewing_;

@@ -9,6 +9,8 @@ namespace vnetfs::node {
 namespace {
 constexpr std::size_t kExtentsPerLookup = 256;
 constexpr std::size_t kReadsAtOnce = 16;
+// For the manifest nodes of a reader without a shared cache.
+constexpr std::size_t kOwnNodeBytes = 4 * kMiB;
 
 Result<Patches> patches_of(const OpenedFile& file) {
   if (!file.inode.patched) return Patches();
@@ -22,8 +24,8 @@ FileReader::FileReader(Env& env, MetadataClient& files, ChunkHolders& holders, O
     : env_(env),
       file_(std::move(file)),
       patches_(patches_of(file_)),
-      chunks_(env, files, holders, std::move(options), ReadFile(file_)),
-      nodes_(chunks_) {
+      chunks_(env, files, holders, options, ReadFile(file_)),
+      nodes_(chunks_, options.cache != nullptr ? 0 : kOwnNodeBytes) {
   if (file_.inode.manifest && patches_.ok())
     extents_.emplace(env.loop(), chunks_, nodes_, *file_.inode.manifest, patches_->log);
 }

@@ -8,6 +8,8 @@
 
 namespace vnetfs::node {
 
+class ChunkCache;
+
 struct ReadOptions {
   std::size_t copies = 3;  // owners to try before reading the chunk record
   Duration get_timeout = seconds(10);
@@ -22,6 +24,7 @@ struct ReadOptions {
   bool from_tiers = true;
   // Of a compressed chunk, the reader keeps the rest for the next read. Otherwise it prefers single blocks.
   bool keep_chunks = true;
+  ChunkCache* cache = nullptr;  // shared by several readers, which it must outlive
 
   ReadOptions() {}
 };

@@ -31,6 +31,10 @@ struct FakeKernel final : KernelCache {
     ++dropped;
     co_return;
   }
+  Task<void> drop_ranges(MountedInode&, std::vector<FileRange> ranges) override {
+    for (const FileRange& range : ranges) dropped_ranges.emplace_back(range.offset, range.length);
+    co_return;
+  }
   Task<void> drop_attributes(MountedInode&) override {
     ++outdated;
     co_return;
@@ -88,6 +92,7 @@ struct FakeKernel final : KernelCache {
   ClientSession session;
   Mount mount;
   std::size_t dropped = 0, outdated = 0, expirations = 0, expired = 0;
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> dropped_ranges;  // offsets and lengths
 };
 
 // Small chunks, so that small files have several.

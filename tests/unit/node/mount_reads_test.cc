@@ -1,0 +1,238 @@
+// What reads of a mount return and cost while the file is being written.
+#include "node/client/transfer/chunk_cache.h"
+#include "tests/scenarios/access_keys.h"
+#include "tests/unit/node/mount_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kTablePage = 4 * kKiB, kTableSize = 20 * kMiB;  // large enough for a write log
+constexpr std::size_t kTablePages = kTableSize / kTablePage;
+
+std::uint64_t bytes_received(Env& env) { return env.metrics().counter("vortex_net_received_bytes_total", "").value(); }
+std::uint64_t calls_made(Env& env) { return env.metrics().counter("vortex_net_calls_total", "").value(); }
+
+std::string random_text(Env& env, std::size_t size) {
+  ByteVector bytes(size);
+  env.random().fill(bytes);
+  return std::string(as_text(bytes));
+}
+
+// The file of a database, and what it must contain.
+struct MountedTable {
+  MountedTable(Env& environment, FakeKernel& mounted) : env(environment), kernel(mounted) {}
+
+  // In chunks of the usual size. Afterwards the file is open, and pinned.
+  Task<Status> create(bool compressible) {
+    AttributeChange usual;
+    usual.policy.emplace();
+    CO_RETURN_IF_ERROR(co_await kernel.client.names.set("/", true, usual, seconds(30)));
+    model = random_text(env, kTableSize);
+    for (std::size_t at = 0; compressible && at < kTableSize; at += 256) model.replace(at, 192, 192, ' ');
+    CO_ASSIGN_OR_RETURN(file, co_await kernel.create("table"));
+    CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, model));
+    CO_RETURN_IF_ERROR(co_await kernel.store(*file));
+    co_return co_await sleep_for(env, 2 * OpenFilesOptions().pin_after);
+  }
+  Task<Status> commit(std::size_t page) {
+    model.replace(page * kTablePage, kTablePage, random_text(env, kTablePage));
+    CO_RETURN_IF_ERROR(co_await kernel.write(*file, page * kTablePage, model.substr(page * kTablePage, kTablePage)));
+    ++commits;
+    co_return co_await kernel.store(*file);
+  }
+  // Asks for the attributes first, like the kernel.
+  Task<Status> check(FakeKernel& reader, OpenFiles::Use& use, std::size_t offset, std::size_t length) {
+    CO_RETURN_IF_ERROR(co_await reader.mount.status(use.inode()));
+    const std::string expected = model.substr(offset, length);
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await reader.read(use, offset, length));
+    co_return text == expected ? Status() : Error(Code::damaged, "other bytes at " + std::to_string(offset));
+  }
+  Task<Status> check(std::size_t offset, std::size_t length) { return check(kernel, *file, offset, length); }
+
+  Env& env;
+  FakeKernel& kernel;
+  OpenFiles::Descriptor file;
+  std::string model;
+  std::size_t commits = 0;
+};
+
+Task<void> commit_until(MountedTable& table, const bool& ended) {
+  constexpr std::size_t kCommitsMax = 1000;
+  while (!ended && table.commits < kCommitsMax) {
+    const Status committed = co_await table.commit(table.env.random().below(kTablePages));
+    EXPECT(committed.ok());
+  }
+  EXPECT(ended);
+}
+
+Task<Status> read_beside_writer(Env& env, FakeKernel& kernel) {
+  constexpr std::size_t kRead = 128 * kKiB;
+  MountedTable table(env, kernel);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  CO_RETURN_IF_ERROR(co_await table.commit(0));
+  bool ended = false;
+  TaskGroup writer(env.loop());
+  writer.spawn(commit_until(table, ended));
+  const std::uint64_t before = bytes_received(env);
+  Status read;
+  for (std::size_t at = 0; read.ok() && at < kTableSize; at += kRead) {
+    read = co_await table.check(at, kRead);
+    if (read.ok()) read = co_await sleep_for(env, milliseconds(5));
+  }
+  const std::uint64_t fetched = bytes_received(env) - before;
+  ended = true;
+  co_await writer.join();
+  CAPTURE(fetched);
+  CAPTURE(table.commits);
+  EXPECT(table.commits > 50);
+  EXPECT(fetched <= kTableSize * 12 / 10);
+  co_return read;
+}
+
+// Reads a random page after each commit.
+Task<Status> read_between_commits(Env& env, FakeKernel& kernel, bool compressible) {
+  constexpr std::size_t kRounds = 100;
+  MountedTable table(env, kernel);
+  CO_RETURN_IF_ERROR(co_await table.create(compressible));
+  CO_RETURN_IF_ERROR(co_await table.commit(0));
+  // The manifest, and the index of each chunk.
+  for (std::size_t at = kMiB; at < kTableSize; at += kChunkSizeDefault)
+    CO_RETURN_IF_ERROR(co_await table.check(at, kTablePage));
+  std::uint64_t calls = 0, fetched = 0;
+  for (std::size_t round = 0; round < kRounds; ++round) {
+    const std::size_t written = env.random().below(kTablePages);
+    CO_RETURN_IF_ERROR(co_await table.commit(written));
+    const std::uint64_t calls_before = calls_made(env), bytes_before = bytes_received(env);
+    CO_RETURN_IF_ERROR(co_await table.check(written * kTablePage, kTablePage));
+    CO_RETURN_IF_ERROR(co_await table.check(env.random().below(kTablePages) * kTablePage, kTablePage));
+    calls += calls_made(env) - calls_before;
+    fetched += bytes_received(env) - bytes_before;
+  }
+  CAPTURE(calls);
+  CAPTURE(fetched);
+  EXPECT(calls <= kRounds + 2);  // the session is renewed meanwhile
+  // A compressed page comes with its block.
+  EXPECT(fetched <= kRounds * (compressible ? chunker::kBlockSize / 2 : kTablePage * 12 / 10));
+  co_return Status();
+}
+
+Task<Status> read_plain_pages(Env& env, FakeKernel& kernel) { return read_between_commits(env, kernel, false); }
+Task<Status> read_compressed_pages(Env& env, FakeKernel& kernel) { return read_between_commits(env, kernel, true); }
+
+// The tokens of this key do not open all chunks, and must be renewed.
+Task<Status> outlive_chunks(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_RETURN_IF_ERROR(co_await root.start());
+  MountedTable created(env, root);
+  CO_RETURN_IF_ERROR(co_await created.create(false));
+  created.file.reset();
+  const Attributes none;
+  CO_RETURN_IF_ERROR(co_await root.client.names.make_directory("/home", false, none, seconds(30)));
+  CO_RETURN_IF_ERROR(co_await root.client.names.rename("/table", "/home/table", true, seconds(30)));
+  CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, "rw:/home"));
+  cluster.options.path = "/home";
+  FakeKernel kernel(env, cluster);
+  CO_RETURN_IF_ERROR(co_await kernel.start());
+  MountedTable table(env, kernel);
+  table.model = created.model;
+  CO_ASSIGN_OR_RETURN(table.file, co_await kernel.open("table"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * OpenFilesOptions().pin_after));
+  CO_RETURN_IF_ERROR(co_await table.check(kMiB, kTablePage));
+  // So many that a compaction writes the last chunk anew.
+  for (std::size_t i = 0; i < 120; ++i) {
+    CO_RETURN_IF_ERROR(co_await table.commit(kTablePages - 1 - 3 * i));
+    CO_RETURN_IF_ERROR(co_await table.check(i * 20 * kTablePage, kTablePage));
+  }
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, std::chrono::minutes(3)));
+  // Without asking for the attributes, as for mmap().
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel.read(*table.file, 0, kTableSize));
+  EXPECT(text == table.model);
+  table.file.reset();
+  CO_RETURN_IF_ERROR(co_await kernel.stop());
+  co_return co_await root.stop();
+}
+
+using DroppedRanges = decltype(FakeKernel::dropped_ranges);
+
+Task<Status> drop_changed_pages(Env& env, FakeKernel& one, FakeKernel& two) {
+  MountedTable table(env, one);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor there, co_await two.open("table"));
+  CO_RETURN_IF_ERROR(co_await table.check(two, *there, kMiB, kMiB));
+  for (const std::size_t page : {300u, 400u, 300u}) {
+    CO_RETURN_IF_ERROR(co_await table.commit(page));
+    const std::uint64_t before = bytes_received(env);
+    CO_RETURN_IF_ERROR(co_await table.check(two, *there, kMiB, kMiB));
+    EXPECT(bytes_received(env) - before < 16 * kTablePage);
+    EXPECT(std::erase(two.dropped_ranges, std::pair(page * kTablePage, kTablePage)) > 0);
+    EXPECT(two.dropped_ranges.empty());
+  }
+  EXPECT_EQ(two.dropped, 0);
+  // This one changes the manifest.
+  table.model.replace(kMiB, kMiB, random_text(env, kMiB));
+  CO_RETURN_IF_ERROR(co_await one.write(*table.file, kMiB, table.model.substr(kMiB, kMiB)));
+  CO_RETURN_IF_ERROR(co_await table.check(two, *there, 0, 3 * kMiB));
+  EXPECT_EQ(two.dropped, 1);
+  co_return Status();
+}
+
+Task<void> check_table_page(MountedTable& table, std::size_t page) {
+  const Status read = co_await table.check(page * kTablePage, kTablePage);
+  EXPECT(read.ok());
+}
+
+Task<Status> write_during_read(Env& env, FakeKernel& kernel) {
+  MountedTable table(env, kernel);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  CO_RETURN_IF_ERROR(co_await table.commit(0));
+  CO_RETURN_IF_ERROR(co_await table.check(kMiB, kTablePage));
+  TaskGroup reader(env.loop());
+  reader.spawn(check_table_page(table, 7));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, microseconds(1)));
+  CO_RETURN_IF_ERROR(co_await kernel.write(*table.file, 8 * kTablePage, "beside"));
+  CO_RETURN_IF_ERROR(co_await kernel.write(*table.file, 7 * kTablePage, "within"));
+  co_await reader.join();
+  const DroppedRanges expected = {{7 * kTablePage, 6}};
+  EXPECT(kernel.dropped_ranges == expected);
+  co_return Status();
+}
+
+}  // namespace
+
+TEST_CASE("a mount reads a file once while a program syncs it") { MountRig().run(read_beside_writer); }
+
+TEST_CASE("a random page costs a mount one request between commits") {
+  MountRig().run(read_plain_pages);
+  MountRig().run(read_compressed_pages);
+}
+
+TEST_CASE("a mount reads on when the chunks of its version are erased") {
+  sim::ClusterPlan plan;
+  plan.reclaim_grace = seconds(10);
+  MountRig(1, plan).run(outlive_chunks);
+}
+
+TEST_CASE("a mount drops only the pages that another one has patched") { MountRig().run(drop_changed_pages); }
+
+TEST_CASE("a mount drops a page that is written while it is read") { MountRig().run(write_during_read); }
+
+TEST_CASE("the chunk cache of a mount returns ranges, and scans do not evict its nodes") {
+  ChunkCache cache({.content_bytes = 4 * kKiB});
+  const ChunkId chunk = sha256(as_bytes("chunk")), other = sha256(as_bytes("other"));
+  cache.add_node(chunk, ByteVector(100));
+  cache.add_content(chunk, 12, Buffer::copy_of(as_bytes("cd")));
+  cache.add_content(chunk, 10, Buffer::copy_of(as_bytes("abcdef")));
+  cache.add_content(chunk, 11, Buffer::copy_of(as_bytes("b")));
+  EXPECT_EQ(as_text(cache.content(chunk, 13, 3).value().view()), "def");
+  EXPECT(!cache.content(chunk, 9, 2));
+  EXPECT(!cache.content(chunk, 13, 4));
+  EXPECT(!cache.content(other, 10, 1));
+  cache.add_content(other, 0, Buffer::copy_of(ByteVector(3800)));
+  EXPECT(!cache.content(chunk, 10, 1));
+  EXPECT(cache.node(chunk) != nullptr);
+  cache.add_content(other, 4000, Buffer::copy_of(ByteVector(3800)));
+  EXPECT(!cache.content(other, 0, 1));
+}
+
+}  // namespace vnetfs::node
