@@ -249,6 +249,7 @@ class NameProgram {
     if (!entry.ok()) co_return end(operation, entry.error());
     operation.file = static_cast<std::uint16_t>(entry->status.uid);
     CO_RETURN_IF_ERROR(end(operation, Status()));
+    if (here_.env.random().chance(0.2)) CO_RETURN_IF_ERROR(co_await change_found(*entry->inode, operation));
     if (entry->status.gid == 0) co_return Status();
     const Status read = co_await read_found(*entry->inode, operation.file);
     here_.check_usable(read, operation.begun);
@@ -264,6 +265,18 @@ class NameProgram {
     if (bytes != cell_bytes(kPutCell, number, 1))
       here_.histories.world.violation(FailureKind::safety, "a file that has replaced another one is not complete");
     co_return Status();
+  }
+
+  // The change must reach this file, and no successor with its name.
+  Task<Status> change_found(node::MountedInode& inode, const NameOperation& found) {
+    CO_RETURN_IF_ERROR(co_await sleep_up_to(here_.env, 500));
+    node::AttributeChange change;
+    change.mode = 0600;
+    const auto set = co_await names_.set(inode, change, std::nullopt, found.file);
+    if (!set.ok()) here_.check_usable(set.error(), found.begun);
+    if (set.ok() ? set->mode != 0600 : node::is_not_owner(set.error()))
+      here_.histories.world.violation(FailureKind::safety, "chmod() has reached another file");
+    co_return set.ok() ? Status() : set.error();
   }
 
   Task<Status> step() {

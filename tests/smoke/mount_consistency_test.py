@@ -311,6 +311,44 @@ def both_rename(here, there, rounds):
         other.join()
 
 
+def change_replaced(here, there, rounds):
+    """The owner changes the attributes of a name that the other machine keeps replacing."""
+    if os.geteuid() != 0:
+        return
+    stop, directory = threading.Event(), os.open(here, os.O_RDONLY)
+    other, name = os.open(there, os.O_RDONLY), f"/proc/self/fd/{directory}/f"
+    os.chown(here, USER, USER)
+
+    def replace():
+        os.close(os.open("new", os.O_CREAT, 0o644, dir_fd=other))
+        os.symlink("f", "new-link", dir_fd=other)
+        for old, new in ("new", "f"), ("new-link", "link"):
+            os.rename(old, new, src_dir_fd=other, dst_dir_fd=other)
+
+    def keep_replacing():
+        while not stop.is_set():
+            replace()
+
+    changes = (lambda: os.chmod(name, 0o640), lambda: os.chown(name, USER, -1), lambda: os.utime(name, (1, 1)),
+               lambda: os.utime(name), lambda: os.truncate(name, 10), lambda: os.setxattr(name, "user.mark", b"x"),
+               lambda: os.utime("link", (1, 1), dir_fd=directory, follow_symlinks=False))
+    errors = []
+    with as_user():
+        replace()
+        replacing = threading.Thread(target=keep_replacing)
+        replacing.start()
+        for number in range(2 * rounds):
+            try:
+                changes[number % len(changes)]()
+            except OSError as error:
+                errors.append((number % len(changes), error.strerror))
+        stop.set()
+        replacing.join()
+    os.close(directory)
+    os.close(other)
+    expect(not errors, f"{len(errors)} calls failed: {sorted(set(errors))}")
+
+
 def tail(here, there, rounds):
     """A reader follows a log to which both machines append."""
     def append(side):
@@ -404,7 +442,7 @@ def wait_channel(thread):
 
 
 PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, lock_file, direct, sparse,
-         racing, both_rename, tail, descriptors, git_add, suspended)
+         racing, both_rename, change_replaced, tail, descriptors, git_add, suspended)
 
 
 def main():

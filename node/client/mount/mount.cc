@@ -360,24 +360,37 @@ Task<Status> Mount::check_owner(MountedInode& inode, std::optional<std::uint32_t
   co_return now.uid == *owner ? Status() : not_owner();
 }
 
+// The kernel has checked the permissions of this inode, but its name may belong to another file by now. So a request
+// that names a file requires its version. If that fails, the file is followed like an open one.
 Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange change,
                                            std::optional<std::uint32_t> owner) {
   std::optional<std::uint64_t> version;
   MountClient::Request<Inode> request = [&](std::string path) {
-    Change how = client_.names().change(options_.timeout);
+    Change how = client_.names().change(client_.timeout());
     how.only_if.version = version;
     return client_.files().apply_for_inode(std::move(path), op::SetAttributes{change, false}, std::move(how));
   };
-  const Instant deadline = env_.now() + options_.timeout;
+  const bool strict = options_.files.valid == Duration(0);
+  const Instant deadline = env_.now() + client_.timeout();
+  std::optional<FileUse> followed;
   while (true) {
     CO_RETURN_IF_ERROR(co_await entries_.leases().flush(inode));
     CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(&inode));
     CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
-    if (owner && options_.files.valid == Duration(0)) version = inode.shown;
+    const bool by_name = !inode.directory() && !inode.file;
+    const std::uint64_t shown = inode.shown;
+    version.reset();
+    if (strict && (owner || by_name)) version = shown;
     auto set = co_await files_.send_for(inode, request);
-    if (!set.is(Code::precondition_failed) || env_.now() >= deadline) co_return set;
-    // Its name may belong to another file.
-    if (!inode.directory() && !inode.file) co_return Code::stale;
+    if (set.ok() || env_.now() >= deadline) co_return set;
+    if (by_name && is_outdated(set.error())) {
+      followed.emplace(files_, inode);
+      CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
+      // The file is where it was, and has no such extended attribute.
+      if (set.is(Code::not_found) && !(*followed)->pinned && (*followed)->inode.version == shown) co_return set;
+    } else if (!set.is(Code::precondition_failed)) {
+      co_return set;
+    }
   }
 }
 

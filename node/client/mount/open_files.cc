@@ -257,7 +257,7 @@ Task<Status> OpenFiles::separate_changes(FileUse& use) {
 }
 
 Task<Result<Inode>> OpenFiles::send_for(MountedInode& inode, MountClient::Request<Inode> request) {
-  if (!inode.file || inode.file->descriptors == 0) co_return co_await client_.at(inode, request);
+  if (!inode.file) co_return co_await client_.at(inode, request);
   FileUse use(*this, inode);
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode));
   auto result = co_await request(use->handle);

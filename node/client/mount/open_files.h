@@ -97,8 +97,8 @@ class OpenFiles {
   // The attributes of a file that has a state here.
   Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
-  // Sends a request like MountClient::at(). An open file is named by its handle, since its name may belong to another
-  // one by now.
+  // Sends a request like MountClient::at(). A file that is in use is named by its handle, since its name may belong to
+  // another one by now.
   Task<Result<Inode>> send_for(MountedInode& inode, MountClient::Request<Inode> request);
   // Changes the attributes together with the content if that is to be stored anyway. Returns false if not.
   bool set_later(MountedInode& inode, const AttributeChange& change);

@@ -184,7 +184,37 @@ Task<Status> outlive_secrets(Env& env, MountedCluster cluster) {
   co_return co_await root.stop();
 }
 
+// Another machine replaces the name between the kernel's look-up and its request.
+Task<Status> change_replaced(Env&, FakeKernel& one, FakeKernel& two) {
+  std::vector<AttributeChange> changes(4);
+  changes[0].mode = 0600;
+  changes[1].gid = 7;
+  changes[2].modified = 1;
+  changes[3].xattrs.emplace_back().name = "user.mark";
+  const std::array<std::optional<std::uint32_t>, 2> owners = {0u, std::nullopt};
+  for (const AttributeChange& change : changes) {
+    for (const std::optional<std::uint32_t> owner : owners) {
+      CO_RETURN_IF_ERROR(co_await two.mount.make(two.mount.root(), "file", NewInode()));
+      CO_ASSIGN_OR_RETURN(const Mount::Entry next, co_await two.mount.make(two.mount.root(), "next", NewInode()));
+      CO_ASSIGN_OR_RETURN(MountedInode * found, co_await one.find("file"));
+      CO_RETURN_IF_ERROR(co_await two.client.names.rename("/next", "/file", false, kTroubleTimeout));
+      const auto set = co_await one.mount.set(*found, change, std::nullopt, owner);
+      const std::string why = set.ok() ? "" : set.error().to_string();
+      CAPTURE(why);
+      EXPECT((set.ok() && set->links == 0 && set->mode == change.mode.value_or(0)));
+      CO_ASSIGN_OR_RETURN(const Inode successor, co_await two.client.names.stat("/file", false, kTroubleTimeout));
+      EXPECT_EQ(successor.version, next.inode->shown);
+      CO_RETURN_IF_ERROR(co_await two.client.names.remove("/file", RemoveWhat::file, kTroubleTimeout));
+    }
+  }
+  co_return Status();
+}
+
 }  // namespace
+
+TEST_CASE("a change of attributes in a mount reaches the file whose name was just replaced") {
+  MountRig().run(change_replaced);
+}
 
 TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
   MountRig().run(write_restored);
