@@ -439,6 +439,7 @@ Task<void> run_history_mount(Env& env, ClusterPlan plan, node::AccessKeyText key
     if (alive.ok()) started = co_await mount.start();
   }
   if (started.ok()) {
+    if (env.random().chance(0.5)) mount.names().wait_out_outages();
     TaskGroup programs(env.loop());
     programs.spawn(edit_files(here, false));
     programs.spawn(edit_files(here, true));

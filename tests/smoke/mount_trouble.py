@@ -2,7 +2,7 @@
 """What programs notice in a mount when nodes die, no node answers, or the mount's process is killed: checks it, and prints
 how long it takes. Needs root. mount_test.py and full_disk_test.py run the parts that are quick.
 
-usage: mount_trouble.py PROGRAMS [dies] [silent] [away] [killed] [sqlite]   (default: all)
+usage: mount_trouble.py PROGRAMS [dies] [silent] [away] [waits] [killed] [sqlite]   (default: all)
 """
 
 import concurrent.futures
@@ -12,6 +12,7 @@ import fcntl
 import os
 import re
 import signal
+import sqlite3
 import subprocess
 import sys
 import threading
@@ -23,6 +24,7 @@ from mounts import expect, fails, kill_mount, mounted, read, write
 
 WORKERS = 4
 OUTAGE_SECONDS = 8
+LONG_OUTAGE_SECONDS = 75
 
 # Holds a lock, and has written to the file. Then it waits in fsync(), once it reads a line.
 HOLDER = """
@@ -35,6 +37,7 @@ sys.stdin.readline()
 os.write(file, b"locked")
 os.fsync(file)
 """
+LOCKER = "import fcntl, sys; print(flush=True); fcntl.flock(int(sys.argv[1]), fcntl.LOCK_SH)"
 
 
 def seconds_of(call, *arguments):
@@ -160,21 +163,42 @@ def waits_for_mount(program):
 
 def calls_are_ended(cluster, directory):
     """While no node answers, programs wait for longer than a test, but end by Ctrl-C and by a forced unmount."""
-    with mounted(cluster, directory + "-patient", "--timeout", "3600") as patient, holding(patient + "/held") as holder, \
-            mounted(cluster, directory, "--timeout", "3600"):
+    with mounted(cluster, directory + "-patient") as patient, holding(patient + "/held") as holder, \
+            mounted(cluster, directory):
         inside = os.open(directory, os.O_RDONLY)
+        write(patient + "/unheld", b"")
+        unheld = os.open(patient + "/unheld", os.O_RDONLY)
         with paused(pids(cluster, 1, 2, 3)):
             waiting = subprocess.Popen(["mkdir", f"/proc/self/fd/{inside}/waits"], pass_fds=[inside], stderr=subprocess.DEVNULL)
             os.close(inside)
+            locker = subprocess.Popen([sys.executable, "-c", LOCKER, str(unheld)], pass_fds=[unheld], stdout=subprocess.PIPE)
+            locker.stdout.readline()
             holder.stdin.write(b"\n")
-            until("programs do not wait for the mount", lambda: waits_for_mount(waiting) and waits_for_mount(holder))
+            until("programs do not wait for the mount", lambda: all(map(waits_for_mount, (waiting, holder, locker))))
+            locker.terminate()
+            locker.communicate(timeout=WAIT_SECONDS)
             unmounted = seconds_of(lambda: (cluster.run("unmount", "--force", directory), waiting.wait(WAIT_SECONDS)))
             expect(waiting.returncode == 1, "a call that fails after a forced unmount")
             holder.send_signal(signal.SIGINT)
             ended = seconds_of(holder.wait, WAIT_SECONDS)
+        os.close(unheld)
         with holding(patient + "/held"):
             pass  # the lock of the killed program was released
     print(f"no node answers: Ctrl-C takes {ended:.2f} s, a forced unmount {unmounted:.2f} s", flush=True)
+
+
+def calls_wait(cluster, directory):
+    """By default, a database waits out an outage that is longer than the timeouts of requests and of sessions."""
+    with mounted(cluster, directory), concurrent.futures.ThreadPoolExecutor(1) as pool, \
+            contextlib.closing(sqlite3.connect(directory + "/waits.db", check_same_thread=False)) as base:
+        base.execute("create table log (line)")
+        base.execute("insert into log values (1)")
+        with paused(pids(cluster, 1, 2, 3)):
+            commit = pool.submit(base.commit)
+            expect(not concurrent.futures.wait([commit], LONG_OUTAGE_SECONDS).done, "a commit that waits")
+        resumed = seconds_of(commit.result)
+        expect(base.execute("select count(*) from log").fetchone() == (1,), "the row")
+    print(f"no node answers for {LONG_OUTAGE_SECONDS} s: SQLite commits {resumed:.2f} s after they are back", flush=True)
 
 
 def nodes_away(cluster, directory, timeout):
@@ -244,7 +268,7 @@ def fill(cluster, directory, size, syncs):
 
 
 def main(programs, *parts):
-    parts = parts or ("dies", "silent", "away", "killed", "sqlite")
+    parts = parts or ("dies", "silent", "away", "waits", "killed", "sqlite")
     with Cluster(programs, 3, transport="plain") as cluster, \
             mounted(cluster, cluster.file("one")) as one, mounted(cluster, cluster.file("two")) as two:
         cluster.wait_healthy()
@@ -253,6 +277,8 @@ def main(programs, *parts):
                 node_dies(cluster, one, two, index, part == "silent")
         if "away" in parts:
             nodes_away(cluster, cluster.file("three"), timeout=30)
+        if "waits" in parts:
+            calls_wait(cluster, cluster.file("three"))
         if "killed" in parts:
             mount_killed(cluster, one, two)
         for journal in ("delete", "wal") if "sqlite" in parts else ():

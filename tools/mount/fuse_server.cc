@@ -280,13 +280,15 @@ void FuseServer::on_interrupt(fuse_req_t request, void* number) {
 }
 
 Task<void> FuseServer::watch_interrupted(std::uint64_t number) {
+  const Instant withdrawn_by = env_.now() + kKilledCloseMax;
   while (true) {
     auto found = running_.find(number);
     if (found != running_.end() && found->second.interrupt) found->second.interrupt();
     Status slept = co_await sleep_for(env_, kFusePollPeriod);
     found = running_.find(number);
     if (!slept.ok() || found == running_.end()) co_return;
-    if (found->second.interrupt) continue;
+    // Without the cluster, a request for a lock cannot be withdrawn.
+    if (found->second.interrupt && env_.now() < withdrawn_by) continue;
     if (!is_being_killed(found->second.thread)) continue;
     group_.cancel(found->second.handle);
     co_return;

@@ -75,7 +75,7 @@ class FuseServer final : public node::KernelCache {
   void check_suspended(Instant began, node::MountedInode& told);
   node::FileTime wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
   // Runs the task, which replies to the request. It is cancelled when the program that waits for it is killed. With
-  // `interrupt`, that is called instead, and for every signal, until the request is answered.
+  // `interrupt`, that is called first, and for every signal, until the request is answered.
   void start(fuse_req_t request, Task<void> task, std::function<void()> interrupt = nullptr);
   // Starts the task of a close(). A program that was killed closes its files, and gets no more signals: the task is
   // cancelled if it takes long, so that the program ends although the cluster cannot be reached.

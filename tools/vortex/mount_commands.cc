@@ -147,6 +147,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   Status done = co_await start_mount(remote, mounted, invocation, out, tasks);
   if (done.ok()) done = server->mount();
   if (done.ok()) {
+    if (!invocation.has("--timeout")) mounted.wait_out_outages();
     std::function<net::MountActivity()> activity = [&server] { return server->activity(); };
     tasks.spawn(node::report_activity(remote.env, session, description_of(directory), std::move(activity)));
     std::function<void()> ready = [&background] { background.ready(); };
@@ -209,7 +210,7 @@ std::vector<cli::Command> mount_commands() {
        {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
        {"--foreground", "", "do not continue in the background; print log messages"}},
       "Returns when the files are accessible; a process in the background serves them until they are unmounted.\n"
-      "While the cluster cannot be reached, programs wait for up to --timeout.\n"
+      "While the cluster cannot be reached, programs wait; with --timeout, their calls fail after that time.\n"
       "'man mount.vortex' says what programs can rely on, on one machine and between several."));
   all.push_back(
       cli::declare("Files", "unmount", "MOUNTPOINT", "unmount a directory", unmount_directory,

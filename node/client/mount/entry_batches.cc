@@ -195,7 +195,7 @@ Task<Result<AddedEntries>> BufferedEntries::send(MountedInode& directory, op::Ch
     if (!full && !may_succeed(added.error())) co_return added;
     env_.log().warn("mount", "cannot store changes of a directory yet", Field("directory", directory.id),
                     Field("why", added.error()));
-    note_failure(*directory.lease, added.error());
+    if (!client_.files().waits_out(added.error())) note_failure(*directory.lease, added.error());
     leases_.changed().notify_all();
     change.is_retry = true;
     const Duration pause = full ? kEntriesAgainIfFull : kEntriesAgain;

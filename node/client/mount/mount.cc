@@ -46,11 +46,12 @@ Task<Status> Mount::start() {
   // S3 would remove the directory with its last object. A key that may only read cannot prevent that.
   AttributeChange change;
   change.xattrs.emplace_back().name = kMountedAttribute;
-  (void)(co_await client_.names().set(options_.path, true, std::move(change), options_.timeout)).ok();
+  (void)(co_await client_.names().set(options_.path, true, std::move(change), client_.timeout())).ok();
   co_return Status();
 }
 
 Task<Status> Mount::stop() {
+  client_.files().wait_out_outages(false);
   Status stored = co_await files_.stop();
   Status made = co_await entries_.stop();
   if (stored.ok()) stored = std::move(made);
@@ -213,9 +214,9 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
   }
   MountClient::Request<Inode> request = [&](std::string path) {
     RemoteNamespace& names = client_.names();
-    if (made.type == FileType::directory) return names.make_directory(path, false, attributes, options_.timeout);
-    if (made.type == FileType::symlink) return names.make_symlink(made.target, path, attributes, options_.timeout);
-    return names.make_special(path, made.type, made.device, attributes, options_.timeout);
+    if (made.type == FileType::directory) return names.make_directory(path, false, attributes, client_.timeout());
+    if (made.type == FileType::symlink) return names.make_symlink(made.target, path, attributes, client_.timeout());
+    return names.make_special(path, made.type, made.device, attributes, client_.timeout());
   };
   co_return co_await client_.in<Inode>(directory, std::move(name), std::move(request));
 }
@@ -234,7 +235,7 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     if (buffered.ok()) co_return tell(directory, name, created = **buffered);
     if (!buffered.is(Code::unsupported)) co_return buffered.error();
   }
-  Change change = client_.names().change(options_.timeout);
+  Change change = client_.names().change(client_.timeout());
   const Id provisional = env_.random().id();
   Result<WriteLease> lease = Code::unsupported;
   if (opens) lease = co_await leases_.prepare(provisional, provisional);
@@ -276,7 +277,7 @@ Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string 
 Task<Result<Mount::Created>> Mount::create_unnamed(MountedInode& directory, NewInode made) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   const std::string name = "#" + env_.random().id().hex();
-  Change change = client_.names().change(options_.timeout);
+  Change change = client_.names().change(client_.timeout());
   change.unnamed = true;
   CO_ASSIGN_OR_RETURN(const Inode inode, co_await request_new(directory, name, std::move(made), std::move(change)));
   Created created{.entry = tell(directory, name, inode)};

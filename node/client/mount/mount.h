@@ -47,6 +47,8 @@ class Mount {
 
   // Fails if the directory to be mounted does not exist.
   Task<Status> start();
+  // From now until stop(), calls wait for as long as the cluster is away, instead of failing after the timeout.
+  void wait_out_outages() { client_.files().wait_out_outages(true); }
   // Stores all changes, and returns the error if that fails.
   Task<Status> stop();
 

@@ -27,7 +27,7 @@ std::optional<Id> own_lease(const MountedInode* inode) {
 
 Task<Result<LookedUp>> MountClient::ask(std::string path, bool content, std::optional<Id> lease) {
   net::LookUpFileRequest request{.path = path, .content = content, .lease = lease};
-  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout_));
+  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout()));
   LookedUp found{std::move(response.inode), std::move(response.content), std::move(response.handle)};
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
   found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
@@ -110,7 +110,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
 
 Task<Result<DetailedListing>> MountClient::list(MountedInode& directory, std::string after, std::uint32_t max) {
   Request<DetailedListing> send = [&](std::string path) {
-    return files_.call<net::ListFiles>({std::move(path), after, max, own_lease(&directory)}, true, timeout_);
+    return files_.call<net::ListFiles>({std::move(path), after, max, own_lease(&directory)}, true, timeout());
   };
   co_return co_await at(directory, std::move(send));
 }
@@ -164,7 +164,7 @@ Task<Result<ChangeResult>> MountClient::create(MountedInode& directory, std::str
 }
 
 Task<Result<ChangeResult>> MountClient::unlink(MountedInode& directory, std::string name) {
-  return change_in(directory, FileChange(std::move(name), op::Remove(), names_.change(timeout_)));
+  return change_in(directory, FileChange(std::move(name), op::Remove(), names_.change(timeout())));
 }
 
 Task<Result<Inode>> MountClient::replace_small(std::string path, ByteVector content, AttributeChange attributes,
@@ -187,7 +187,7 @@ Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode
   net::ReadSmallFilesRequest request{.names = std::move(names)};
   Request<net::ReadSmallFilesResponse> send = [&](std::string path) {
     request.directory = std::move(path);
-    return files_.call<net::ReadSmallFiles>(request, true, timeout_);
+    return files_.call<net::ReadSmallFiles>(request, true, timeout());
   };
   CO_ASSIGN_OR_RETURN(auto response, co_await at(directory, std::move(send)));
   SmallFiles files;

@@ -36,7 +36,7 @@ class MountClient {
 
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
-  Duration timeout() const { return timeout_; }
+  Duration timeout() const { return files_.waits_out_outages() ? kUntilAvailable : timeout_; }
   bool returns_directories = false;  // from create() and unlink()
 
   // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has

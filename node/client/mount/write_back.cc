@@ -18,7 +18,7 @@ namespace {
 
 // How often changes are applied again to a file that other clients change at the same time.
 constexpr unsigned kTriesMax = 10;
-constexpr Duration kMovedPause = milliseconds(200);
+constexpr Duration kMovedPause = milliseconds(200), kOutagePause = milliseconds(500);
 constexpr unsigned kStoreChecksPerPeriod = 4;
 // Separate pieces of a file that a member changes per second at least; extends the timeout of changes with many.
 constexpr std::size_t kPiecesInSecond = 100;
@@ -227,6 +227,12 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
     // It gets its lease with the entry.
     stored = co_await entries_.store(inode);
     if (stored.ok()) stored = co_await send(inode, std::move(early));
+    while (!stored.ok() && client_.files().waits_out(stored.error())) {
+      env_.log().warn("mount", "cannot store changes yet", Field("inode", inode.id), Field("why", stored.error()));
+      file.write_back.doubt();
+      stored = co_await sleep_for(env_, kOutagePause);
+      if (stored.ok()) stored = co_await send(inode, nullptr);
+    }
   }
   if (stored.ok()) {
     file.write_back.succeed();
@@ -265,7 +271,7 @@ void WriteBack::end_sending(OpenFile& file) {
 
 Task<Status> WriteBack::send(MountedInode& inode, std::unique_ptr<EarlyUpload> early) {
   OpenFile& file = *inode.file;
-  const Instant deadline = env_.now() + client_.timeout();
+  const Instant begun = env_.now();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     const std::string locked = file.locked_handle();
     if (files_.locks().lost_locks(file)) co_return files_.locks().locks_lost();
@@ -278,7 +284,7 @@ Task<Status> WriteBack::send(MountedInode& inode, std::unique_ptr<EarlyUpload> e
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
     file.lease.ending = false;
     // A request got no answer, and its repetition met a change of another client. The operation id decides it.
-    if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {
+    if (stored.is(Code::outcome_unknown) && env_.now() < begun + client_.timeout()) {
       file.write_back.doubt();
       continue;
     }

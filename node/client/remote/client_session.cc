@@ -8,7 +8,7 @@ namespace {
 
 constexpr Duration kRenewalTimeout = seconds(2), kRenewAgain = milliseconds(300);
 // Without a successful renewal, the session is considered lost after this time. Usually a member has ended it earlier;
-// but if the whole cluster was away, it continues.
+// but if the whole cluster was away, it continues. A client that waits out outages leaves the decision to the cluster.
 constexpr Duration kGivenUp = std::chrono::minutes(1);
 // A waiting lock request is repeated with this period.
 constexpr Duration kWaitRound = seconds(5);
@@ -38,6 +38,10 @@ class FileMember final : public NodeSelector {
   const Id file_;
   std::size_t failures_ = 0;
 };
+
+Duration given_up_after(const RemoteMetadataClient& files) {
+  return files.waits_out_outages() ? kUntilAvailable : kGivenUp;
+}
 
 Error session_lost() {
   return Error(Code::expired, "the client session was lost, because the cluster could not be reached");
@@ -94,7 +98,7 @@ Task<Status> ClientSession::renew(Duration timeout) {
     ++renewals_;
     co_return Status();
   }
-  const bool given_up = secret_ && env_.now() - renewed_ >= kGivenUp;
+  const bool given_up = secret_ && env_.now() - renewed_ >= given_up_after(files_);
   if (!opens && (renewed.is(Code::expired) || given_up)) lose();
   co_return renewed.error();
 }
@@ -171,9 +175,9 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   // Until the request is sent, a caller that interrupts it need not wait for an answer.
   if (ticket != 0) waiting_.try_emplace(ticket);
   auto interrupted = [this, ticket] { return ticket != 0 && waiting_[ticket].interrupted; };
-  const Instant until = env_.now() + kGivenUp;
+  const Instant reached_by = env_.now() + given_up_after(files_);
   auto opened = co_await session(kLockTimeout);
-  while (!opened.ok() && may_succeed(opened.error()) && !interrupted() && env_.now() < until) {
+  while (!opened.ok() && may_succeed(opened.error()) && !interrupted() && env_.now() < reached_by) {
     Status slept = co_await sleep_for(env_, kAskAgain);
     if (!slept.ok()) break;
     opened = co_await session(kLockTimeout);
@@ -197,6 +201,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   if (ticket != 0) waiting_[ticket].withdrawal = withdrawal;
   FileMember member(members_, file);
   Result<LockAnswer> answer = session_lost();
+  const Instant until = env_.now() + kGivenUp;
   while (secret_ == secret) {
     answer = co_await ask(member, file, request, timeout);
     // Without an answer, the lock may have been granted.
@@ -215,7 +220,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   waiting_.erase(ticket);
   // Others may have ended the session if it could not be renewed in the meantime.
   const bool doubtful = answer.ok() && answer->granted() && !valid();
-  if (doubtful) CO_RETURN_IF_ERROR(co_await secure(kGivenUp));
+  if (doubtful) CO_RETURN_IF_ERROR(co_await secure(given_up_after(files_)));
   if (secret_ != secret) co_return session_lost();
   co_return answer;
 }

@@ -12,6 +12,14 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kRetryPauseMin = milliseconds(8), kRetryPauseMax = milliseconds(250);
+constexpr Duration kOrdinaryTimeout = seconds(30);
+
+// What applies to each attempt, and to errors that are not waited out. Callers add time for large changes, and subtract
+// what has passed.
+Duration ordinary_timeout(Duration timeout) {
+  if (timeout < kUntilAvailable / 2) return timeout;
+  return kOrdinaryTimeout + std::max(timeout - kUntilAvailable, Duration(0));
+}
 
 // Whether an earlier attempt, which may still be on its way, could succeed although this one was refused: the names
 // may change again before it arrives. Versions never return.
@@ -59,17 +67,23 @@ bool depends_on_names(const Error& refusal) {
   return std::ranges::count(kCodes, refusal.code()) > 0;
 }
 
+bool RemoteMetadataClient::waits_out(const Error& error) const {
+  const bool outage = in_doubt(error) || is_transient_refusal(error) || error.is(Code::too_few_nodes);
+  return waits_out_outages_ && outage && !error.is(Reason::tenant_overuse);
+}
+
 Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vector<Change*> changes, std::string route,
                                         bool repeatable, Duration timeout, std::optional<net::Target>* member) {
   const Instant begun = env_.now();
-  Backoff backoff(env_, env_.now() + timeout, kRetryPauseMin, kRetryPauseMax);
+  const Duration ordinary = ordinary_timeout(timeout);
+  Backoff backoff(env_, begun + timeout, kRetryPauseMin, kRetryPauseMax);
   bool unknown = false, met_stranger = false;
   std::optional<Error> isolation;  // says more than the errors of nodes that are down
   NodeSelector::Route first = member && *member ? NodeSelector::Route{*member} : selector_.route_for(route);
   for (std::optional<net::Target>& chosen = first.leader;; chosen.reset()) {
     net::Target target = chosen ? *chosen : selector_.next();
     if (member) *member = target;
-    net::CallOptions options(std::max<Duration>(backoff.left(), milliseconds(1)));
+    net::CallOptions options(std::max<Duration>(std::min(backoff.left(), ordinary), milliseconds(1)));
     options.partition = std::exchange(first.partition, std::nullopt);
     const Status sent = co_await peers_.send(target, exchange, std::move(options));
     if (!chosen) selector_.ended(target);
@@ -84,8 +98,10 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
     if (isolated) isolation = error;
     unknown = unknown || (lost && !exchange.method.idempotent);
     const bool safe = refused || (lost && (repeatable || exchange.method.idempotent));
+    const Duration left = ordinary < timeout && waits_out(error) ? backoff.left() : begun + ordinary - env_.now();
     // A node counts the space before each refusal. If the deadline cut that off, the reason would be lost.
-    const bool last = backoff.expired() || (error.is(Reason::tenant_overuse) && backoff.left() < timeout / 10);
+    const bool last =
+        backoff.expired() || left <= Duration(0) || (error.is(Reason::tenant_overuse) && left < ordinary / 10);
     // Members keep operation records for a limited time only.
     if (!safe || last || replaced || (unknown && env_.now() - begun >= kRetryTimeMax)) {
       const bool later = !changes.empty() && may_succeed_later(*changes.front(), error);

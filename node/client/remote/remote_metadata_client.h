@@ -18,6 +18,9 @@ namespace vnetfs::node {
 inline constexpr Duration kRetryTimeMax = std::chrono::minutes(5);
 static_assert(2 * kRetryTimeMax < kOperationsKept);
 
+// The timeout of a request that waits out an outage (RemoteMetadataClient::wait_out_outages()).
+inline constexpr Duration kUntilAvailable = std::chrono::hours(24 * 365);
+
 // The request may have been executed.
 inline bool in_doubt(const Error& error) {
   return error.is(Code::closed) || error.is(Code::timed_out) || error.is(Code::outcome_unknown);
@@ -127,6 +130,13 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<typename Method::Response>> call(typename Method::Request request, bool repeatable, Duration timeout,
                                                std::optional<net::Target>* member = nullptr);
 
+  // While this is on, requests with the timeout kUntilAvailable are repeated for as long as the cluster cannot serve
+  // them. Otherwise they end like those with an ordinary timeout, also if they have begun already.
+  void wait_out_outages(bool on) { waits_out_outages_ = on; }
+  bool waits_out_outages() const { return waits_out_outages_; }
+  // True if that is on, and the error is one of an outage.
+  bool waits_out(const Error& error) const;
+
  private:
   // `changes`: the options of the changes in the request.
   Task<Status> send(const net::Exchange& exchange, std::vector<Change*> changes, std::string route, bool repeatable,
@@ -140,6 +150,7 @@ class RemoteMetadataClient final : public MetadataClient {
   net::Peers& peers_;
   NodeSelector& selector_;
   DirectPlaces places_;
+  bool waits_out_outages_ = false;
 };
 
 template <class Method>

@@ -210,10 +210,81 @@ Task<Status> change_replaced(Env&, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<void> expect_success(Task<Status> call) {
+  const Status done = co_await std::move(call);
+  const std::string why = done.ok() ? "" : done.error().to_string();
+  EXPECT_EQ(why, "");
+}
+
+Task<Status> write_and_sync(FakeKernel& kernel, OpenFiles::Use& file, std::string text) {
+  CO_RETURN_IF_ERROR(co_await kernel.write(file, 0, std::move(text), true));
+  co_return co_await kernel.store(file);
+}
+
+void pause_nodes(sim::World& world, Duration lasts) {
+  for (std::size_t number = 1; number <= 3; ++number) {
+    world.machine(number).pause();
+    world.after(lasts, [&world, number] { world.machine(number).resume(); });
+  }
+}
+
+void cut_power_of_nodes(sim::World& world, Duration lasts) {
+  for (std::size_t number = 1; number <= 3; ++number) {
+    world.after(Duration(0), [&world, number] { world.machine(number).power_cut(); });
+    world.after(lasts, [&world, number] { world.machine(number).start(); });
+  }
+}
+
+// A database holds a lock, and other programs use the mount, while all nodes are away.
+Task<Status> wait_out_outage(Env& env, MountedCluster cluster) {
+  FakeKernel kernel(env, cluster);
+  CO_RETURN_IF_ERROR(co_await kernel.start());
+  kernel.mount.wait_out_outages();
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor log, co_await kernel.create("log"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor table, co_await kernel.create("table"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor cold, co_await kernel.create("cold"));
+  const std::string large(700'000, 't');
+  CO_RETURN_IF_ERROR(co_await write_and_sync(kernel, *cold, large + "cold"));
+  AdvisoryLock lock;
+  lock.exclusive = true;
+  CO_RETURN_IF_ERROR(co_await kernel.mount.files().locks().lock(*log, lock, 0));
+  const Duration outage = cluster.seed <= 2 ? kRetryTimeMax * 4 / 5 : 4 * kRetryTimeMax;
+  (cluster.seed % 2 == 0 ? pause_nodes : cut_power_of_nodes)(*cluster.world, outage);
+  const Instant began = env.now();
+  TaskGroup programs(env.loop());
+  programs.spawn(expect_success(write_and_sync(kernel, *log, "commit")));
+  programs.spawn(expect_success(write_and_sync(kernel, *table, large)));
+  programs.spawn(expect_success(without_response(kernel.read(*cold, 0, 100))));
+  if (outage < kRetryTimeMax)
+    programs.spawn(expect_success(without_response(make_mounted_directory(kernel.mount, "made"))));
+  co_await programs.join();
+  EXPECT(env.now() - began >= outage / 2);
+  CO_RETURN_IF_ERROR(co_await write_and_sync(kernel, *log, " again"));
+  CO_RETURN_IF_ERROR(co_await kernel.mount.files().locks().unlock_all(*log));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel.read_all("log"));
+  EXPECT_EQ(text, "commit again");
+  CO_ASSIGN_OR_RETURN(const std::string stored, co_await kernel.read_all("table"));
+  EXPECT(stored == large);
+  // Unmounting does not wait for ever.
+  CO_RETURN_IF_ERROR(co_await kernel.write(*log, 0, "lost"));
+  pause_nodes(*cluster.world, std::chrono::hours(1));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(40)));
+  for (OpenFiles::Descriptor* file : {&log, &table, &cold}) file->reset();
+  const Instant stopping = env.now();
+  const Status stopped = co_await kernel.stop();
+  EXPECT(!stopped.ok());
+  EXPECT(env.now() - stopping < seconds(90));
+  co_return Status();
+}
+
 }  // namespace
 
 TEST_CASE("a change of attributes in a mount reaches the file whose name was just replaced") {
   MountRig().run(change_replaced);
+}
+
+TEST_CASE("calls of a mount wait out an outage, and keep their locks") {
+  for (const std::uint64_t seed : {1u, 2u, 3u, 4u}) MountRig(seed).run(wait_out_outage);
 }
 
 TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
