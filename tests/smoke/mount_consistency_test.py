@@ -393,6 +393,39 @@ def descriptors(here, there, rounds):
         os.close(each)
 
 
+def privileges(here, there, rounds):
+    """Changes remove set-ID bits and capabilities as on a local disk, also those that the other machine has just set."""
+    if os.geteuid() != 0:
+        return
+    write(here + "/source", os.urandom(200_000))
+    directory, source = os.open(here, os.O_RDONLY), os.open(here + "/source", os.O_RDONLY)
+    name, file = f"/proc/self/fd/{directory}/f", os.open(here + "/f", os.O_CREAT | os.O_RDWR)
+    capabilities = struct.pack("<5I", 0x02000000, 1 << 13, 0, 0, 0)
+    of_content = (lambda: os.pwrite(file, b"text", 3), lambda: os.truncate(name, 2), lambda: os.posix_fallocate(file, 0, 99),
+                  lambda: os.close(os.open(name, os.O_WRONLY | os.O_TRUNC)), lambda: os.copy_file_range(source, file, 200_000, 0, 0))
+    of_owner = (lambda: os.chown(name, 0, 0), lambda: os.fchown(file, -1, 0), lambda: os.chown(name, -1, -1))
+    cases = [(change, as_user, 0o6777, 0o777) for change in of_content]
+    cases += [(change, contextlib.nullcontext, 0o6777, 0o6777) for change in of_content]
+    cases += [(change, contextlib.nullcontext, 0o6777, 0o777) for change in of_owner]
+    cases += [(of_owner[0], contextlib.nullcontext, 0o6766, 0o2766), (of_owner[2], as_user, 0o6777, 0o6777)]
+    for number, (change, user, before, after) in enumerate(cases):
+        os.pwrite(file, b"first", 0)  # the kernel notes that there is nothing to remove
+        write(there + "/f", b"other")
+        os.chmod(there + "/f", before)
+        with user(), contextlib.suppress(PermissionError):
+            change()
+        for side in there, here:
+            expect(os.stat(side + "/f").st_mode & 0o7777 == after, f"case {number}: the mode is not {after:o}")
+        os.chmod(there + "/f", 0o777)
+    for number, change in enumerate(of_content + of_owner):
+        os.pwrite(file, b"first", 0)
+        os.setxattr(there + "/f", "security.capability", capabilities)
+        change()
+        expect(not os.listxattr(there + "/f"), f"change {number} has left the capabilities")
+    for each in directory, source, file:
+        os.close(each)
+
+
 @contextlib.contextmanager
 def as_user():
     os.seteuid(USER)
@@ -434,6 +467,26 @@ def suspended(here, there, rounds):
     expect(seen == [b"new"], f"the read has returned {seen}")
 
 
+def beside_waiting(here, there, rounds):
+    """A look-up that waits for the write lease of a stopped mount holds up no other name of its directory."""
+    processes = mount_processes(os.path.dirname(here))
+    waiting = threading.Thread(target=os.stat, args=(there + "/leased",))
+    with open(here + "/leased", "wb", buffering=0) as file:
+        file.write(b"buffered")
+        for process in processes:
+            os.kill(process, signal.SIGSTOP)
+        try:
+            waiting.start()
+            until("the look-up does not wait", lambda: "request_wait" in wait_channel(waiting))
+            for number in range(50):
+                fails(errno.ENOENT, os.stat, f"{there}/{number}")
+            expect(waiting.is_alive(), "one look-up has waited for the other")
+        finally:
+            for process in processes:
+                os.kill(process, signal.SIGCONT)
+    waiting.join()
+
+
 def wait_channel(thread):
     try:
         return read(f"/proc/self/task/{thread.native_id}/wchan").decode()
@@ -442,7 +495,7 @@ def wait_channel(thread):
 
 
 PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, lock_file, direct, sparse,
-         racing, both_rename, change_replaced, tail, descriptors, git_add, suspended)
+         racing, both_rename, change_replaced, tail, descriptors, privileges, git_add, suspended, beside_waiting)
 
 
 def main():

@@ -15,11 +15,13 @@ import shutil
 import stat
 import subprocess
 import sys
+import threading
 import time
 
 from cluster import Cluster, CommandFailed, until
 from mount_test import SKIPPED
-from mounts import expect, fails, read, write
+from mount_trouble import paused
+from mounts import expect, fails, mount_processes, read, write
 from s3_client import S3
 
 ORDINARY_USER = 65534
@@ -169,6 +171,23 @@ def statistics(cluster, here):
     expect(len(written) == 3 and sum(map(float, written)) > 0, f"the metrics: {written}")
     other = cluster.json("key", "create", "r:/")["key"]
     expect(cluster.json("--key", other, "top", "--every", "0.1")["mounts"] == [], "the mounts of other keys are hidden")
+
+
+def kernel_requests(cluster):
+    """A repeated write() is one request, and a file of a snapshot is closed without waiting for the mount."""
+    with mounted(cluster, "counted") as top:
+        os.mkdir(top + "/counted")
+        with opened(top + "/counted/f", os.O_CREAT | os.O_WRONLY) as file:
+            for _ in range(1000):
+                os.write(file, b"x")
+        requests = reported(cluster, top, "bytes_written", lambda count: count == 1000)["operations"]
+        expect(requests < 1100, f"{requests} requests for 1,000 writes")
+        cluster.run("snapshot", "create", "/counted", "kept")
+        closing = threading.Thread(target=os.close, args=(os.open(top + "/counted/.snapshots/kept/f", os.O_RDONLY),))
+        with paused(mount_processes(top)):
+            closing.start()
+            until("close() waits for the mount", lambda: not closing.is_alive())
+    cluster.run("snapshot", "delete", "/counted", "kept")
 
 
 def install(cluster, programs):
@@ -477,7 +496,7 @@ def main():
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
                                      (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster),
                                      (patched_pages, cluster, one, two), (beside_writer, cluster, one),
-                                     (many_names, cluster)):
+                                     (kernel_requests, cluster), (many_names, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:

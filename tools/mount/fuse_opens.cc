@@ -18,14 +18,18 @@ constexpr int kGroupsMax = 65'536;  // NGROUPS_MAX of Linux
 // How often others may create and remove a name while it is being opened with O_CREAT.
 constexpr unsigned kCreateRacesMax = 100;
 
-Task<Result<OpenFiles::Descriptor>> open_file(FuseServer& server, MountedInode& inode, fuse_file_info& info) {
+Task<Result<OpenFiles::Descriptor>> open_file(FuseServer& server, fuse_req_t request, MountedInode& inode,
+                                              fuse_file_info& info) {
   const int access = info.flags & O_ACCMODE;
   CO_ASSIGN_OR_RETURN(auto opened, co_await server.open_files().open(inode, (info.flags & O_TRUNC) != 0));
   if (access != O_RDONLY) {
     CO_RETURN_IF_ERROR(node::check_writable(inode));
     CO_RETURN_IF_ERROR(server.open_files().check_unlocked(**opened.descriptor));
   }
+  if ((info.flags & O_TRUNC) != 0) CO_RETURN_IF_ERROR(co_await drop_privileges(server, request, *opened.descriptor));
   info.keep_cache = opened.keep_pages ? 1 : 0;
+  // Closing any other file may have to release locks that its program has acquired through another descriptor.
+  info.noflush = inode.snapshot ? 1 : 0;
   if (Interception::has_untold_size(inode)) co_await server.interception().tell_size(inode);
   // The kernel does not tell when it reads from its pages.
   if (access == O_RDONLY && opened.keep_pages) note_read(server, *opened.descriptor, info.flags);
@@ -39,7 +43,7 @@ void attach(FuseServer& server, fuse_req_t request, fuse_file_info& info, OpenFi
 }
 
 Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
-  auto opened = co_await open_file(server, inode, info);
+  auto opened = co_await open_file(server, request, inode, info);
   if (!opened.ok()) co_return fail(request, opened.error());
   attach(server, request, info, **opened);
   if (fuse_reply_open(request, &info) == 0) (void)opened->release();  // deleted when the file is released
@@ -78,7 +82,7 @@ Task<Result<Mount::Created>> open_existing(FuseServer& server, fuse_req_t reques
   CO_ASSIGN_OR_RETURN(Mount::Entry entry, co_await server.files().look_up(parent, std::move(name)));
   Result<OpenFiles::Descriptor> opened = Code::stale;
   if (co_await surely_may_open(server, request, entry, info.flags)) {
-    opened = co_await open_file(server, *entry.inode, info);
+    opened = co_await open_file(server, request, *entry.inode, info);
     if (opened.is(Code::stale)) opened = Code::not_found;
   }
   Result<node::FileStatus> status = entry.status;

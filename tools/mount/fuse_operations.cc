@@ -160,6 +160,13 @@ std::optional<std::uint32_t> required_owner(FuseServer& server, fuse_req_t reque
   return program.uid;
 }
 
+// A truncation does that, and chown(), which may set nothing at all.
+bool removes_set_id(fuse_req_t request, const MountedInode& inode, const AttributeRequest& wanted) {
+  if (inode.directory() || wanted.change.mode) return false;
+  if (wanted.size) return !writer_of(request).keeps_set_id();
+  return wanted.change.uid || wanted.change.gid || wanted.change.empty();
+}
+
 Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, struct stat values, int to_set,
                           fuse_file_info) {
   if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && too_large(request, values.st_size, 0)) co_return;
@@ -167,12 +174,13 @@ Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& 
   Mount& files = server.files();
   std::optional<std::uint32_t> owner;
   if (wanted.needs_owner) owner = required_owner(server, request);
-  if (wanted.size && inode.file && !wanted.change.mode && fuse_req_ctx(request)->uid != 0) {
+  if (removes_set_id(request, inode, wanted)) {
     const auto current = co_await files.status(inode);
     if (!current.ok()) co_return fail(request, current.error());
-    if (inode.file)
-      wanted.change.mode =
-          without_privileges(*inode.file, fuse_req_ctx(request)->uid).value_or(node::AttributeChange()).mode;
+    // For chown(-1, -1), the kernel checks no permission. It sends the same before it changes the content.
+    const bool bare = wanted.change.empty() && !wanted.size;
+    if (!bare || required_owner(server, request).value_or(current->uid) == current->uid)
+      wanted.change.mode = without_set_id(current->mode);
   }
   auto set = co_await files.set(inode, wanted.change, wanted.size, owner);
   if (!set.ok() && node::is_not_owner(set.error())) {
@@ -302,9 +310,16 @@ Task<void> seek(FuseServer& server, fuse_req_t request, MountedInode&, off_t off
   fuse_reply_lseek(request, static_cast<off_t>(*found));
 }
 
+Task<Status> prepare_change(FuseServer& server, fuse_req_t request, OpenFiles::Use& use) {
+  CO_RETURN_IF_ERROR(co_await server.open_files().status(use.inode()));
+  co_return co_await drop_privileges(server, request, use);
+}
+
 // If that is not supported, the kernel copies the bytes.
 Task<void> copy(FuseServer& server, fuse_req_t request, MountedInode&, off_t from_offset, fuse_file_info from,
                 fuse_ino_t, off_t to_offset, fuse_file_info to, std::size_t length, int) {
+  const Status dropped = co_await prepare_change(server, request, use_of(to));
+  if (!dropped.ok()) co_return fail(request, dropped.error());
   auto copied = co_await server.open_files().copy(use_of(from), static_cast<std::uint64_t>(from_offset), use_of(to),
                                                   static_cast<std::uint64_t>(to_offset), length);
   if (!copied.ok()) co_return fail(request, copied.error());
@@ -312,7 +327,6 @@ Task<void> copy(FuseServer& server, fuse_req_t request, MountedInode&, off_t fro
 }
 Task<Status> change_range(FuseServer& server, node::OpenFiles::Use& use, int mode, node::Mount::Allocation range) {
   node::OpenFiles& files = server.open_files();
-  CO_RETURN_IF_ERROR(co_await files.status(use.inode()));
   if ((mode & FALLOC_FL_PUNCH_HOLE) == 0) {
     auto space = co_await server.options().space();
     if (space.is(Code::cancelled)) co_return space.error();
@@ -332,7 +346,9 @@ Task<void> allocate(FuseServer& server, fuse_req_t request, MountedInode&, int m
   if (too_large(request, offset, range.length)) co_return;
   if ((mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0)
     co_return refuse(request, EOPNOTSUPP);
-  reply_status(request, co_await change_range(server, use_of(info), mode, range));
+  Status changed = co_await prepare_change(server, request, use_of(info));
+  if (changed.ok()) changed = co_await change_range(server, use_of(info), mode, range);
+  reply_status(request, changed);
 }
 
 // Directories. The handle of an open directory is its Listing. Positions 1 and 2 are behind "." and "..".
@@ -458,7 +474,7 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
 }
 
 void on_init(void* server, fuse_conn_info* connection) {
-  // Splicing needs blocking pipes. The kernel removes set-user-ID bits itself, through setattr.
+  // Splicing needs blocking pipes. FuseServer asks for the second version of FUSE_HANDLE_KILLPRIV instead.
   connection->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE |
                                              FUSE_CAP_HANDLE_KILLPRIV);
   // Only then does it ask for the attributes before it reads from its pages.

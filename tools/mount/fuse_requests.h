@@ -7,6 +7,7 @@
 
 #include "tools/mount/fuse_server.h"
 #include "tools/mount/fuse_text.h"
+#include "tools/mount/privileges.h"
 
 namespace vnetfs::mount {
 
@@ -95,6 +96,11 @@ inline node::NewInode new_inode(fuse_req_t request, node::FileType type, mode_t 
 inline void note_read(FuseServer& server, node::OpenFiles::Use& use, int flags) {
   if (server.options().access_times && (flags & O_NOATIME) == 0) server.files().access_times().note_read(use.inode());
 }
+
+inline Writer writer_of(fuse_req_t request) { return {fuse_req_ctx(request)->uid, fuse_req_ctx(request)->pid}; }
+
+// Removes what the program's change of the content takes away from the file, as the mount knows it now.
+Task<Status> drop_privileges(FuseServer& server, fuse_req_t request, node::OpenFiles::Use& use);
 
 // The kernel tells only one group of the program with its request.
 bool is_in_group(fuse_req_t request, std::uint32_t gid);

@@ -32,7 +32,7 @@ constexpr Duration kExpireAgain = milliseconds(1);
 constexpr Duration kReplyMax = milliseconds(50);
 // How long a program that was killed waits until each of its files is stored. That continues without it.
 constexpr Duration kKilledCloseMax = seconds(1);
-// FUSE_DIRECT_IO_ALLOW_MMAP of protocol 7.39, as a bit of `flags2`. libfuse 3.14 cannot set it.
+// FUSE_DIRECT_IO_ALLOW_MMAP of protocol 7.39, as a bit of `flags2`.
 constexpr std::uint32_t kDirectFilesMapped = 1 << 4;
 
 // True if the thread has a pending SIGKILL. The kernel adds it for every signal that ends the process.
@@ -205,8 +205,12 @@ Status FuseServer::mount() {
 
 ssize_t FuseServer::write_reply(int device, iovec* parts, int count, void* server) {
   bool& to_init = static_cast<FuseServer*>(server)->replies_to_init_;
-  if (to_init && count == 2 && parts[1].iov_len == sizeof(fuse_init_out))
-    static_cast<fuse_init_out*>(parts[1].iov_base)->flags2 |= kDirectFilesMapped;
+  if (to_init && count == 2 && parts[1].iov_len == sizeof(fuse_init_out)) {
+    auto& reply = *static_cast<fuse_init_out*>(parts[1].iov_base);
+    // libfuse 3.14 sets none of these. Older kernels ignore those that they do not know.
+    reply.flags |= FUSE_PARALLEL_DIROPS | FUSE_HANDLE_KILLPRIV_V2;
+    reply.flags2 |= kDirectFilesMapped;
+  }
   if (to_init) to_init = false;  // other threads read it later
   return ::writev(device, parts, count);
 }

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 
 #include "tools/mount/fuse_requests.h"
-#include "tools/mount/privileges.h"
 
 namespace vnetfs::mount {
 
@@ -14,7 +13,7 @@ struct KernelWrite {
   node::OpenFiles::WritePosition place;
   bool direct = false;
   bool syncs = false;
-  std::optional<node::AttributeChange> unprivileged;  // to be made first
+  bool by_program = false;  // rather than by the kernel, for mmap()
 };
 
 bool outdates_pages(const node::OpenFile& file, const KernelWrite& write) {
@@ -28,16 +27,14 @@ void reply_written(fuse_req_t request, std::size_t size) {
 
 Task<void> write_slowly(FuseServer& server, fuse_req_t request, node::OpenFiles::Use& use, KernelWrite write,
                         ByteVector bytes) {
-  // The kernel asks for the attributes before other writes.
-  if (write.direct && !server.open_files().leases().may_buffer(use.inode())) {
+  // Without a lease, another machine may have changed the size or the mode.
+  if (write.by_program && !server.open_files().leases().may_buffer(use.inode())) {
     const auto current = co_await server.open_files().status(use.inode(), node::DropPages::later);
     if (!current.ok()) co_return fail(request, current.error());
-    write.unprivileged = without_privileges(*use, fuse_req_ctx(request)->uid);
   }
-  if (write.unprivileged) {
-    auto set = co_await server.files().set(use.inode(), std::move(*write.unprivileged), std::nullopt);
-    if (!set.ok()) co_return fail(request, set.error());
-    co_await server.drop_attributes(use.inode());
+  if (write.by_program) {
+    const Status dropped = co_await drop_privileges(server, request, use);
+    if (!dropped.ok()) co_return fail(request, dropped.error());
   }
   const std::size_t size = bytes.size();
   Status written = co_await server.open_files().write(use, write.place, std::move(bytes));
@@ -69,13 +66,24 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
   } else {
     use->watch.uncached_from = UINT64_MAX;
   }
-  if (info->writepage == 0) write.unprivileged = without_privileges(*use, fuse_req_ctx(request)->uid);
-  const bool waits = write.syncs || write.unprivileged || outdates_pages(*use, write);
+  write.by_program = info->writepage == 0;
+  const bool privileged = write.by_program && without_privileges(*use, writer_of(request));
+  const bool waits = write.syncs || privileged || outdates_pages(*use, write);
   if (!waits && server.open_files().try_write(use, write.place, bytes)) return reply_written(request, size);
   server.start(request, write_slowly(server, request, use, std::move(write), to_vector(bytes)));
 }
 
 }  // namespace
+
+Task<Status> drop_privileges(FuseServer& server, fuse_req_t request, node::OpenFiles::Use& use) {
+  std::optional<node::AttributeChange> change = without_privileges(*use, writer_of(request));
+  if (!change) co_return Status();
+  // The thread that drops pages may wait for those that this request has locked.
+  CO_RETURN_IF_ERROR(
+      co_await server.files().set(use.inode(), std::move(*change), std::nullopt, std::nullopt, node::DropPages::later));
+  server.outdate_request(use.inode());
+  co_return Status();
+}
 
 void note_opened(fuse_req_t request, fuse_file_info& info, node::OpenFiles::Use& use) {
   use.open_flags = info.flags;

@@ -218,7 +218,7 @@ Task<bool> Interception::uncache(const Caller& caller, bool eager) {
 }
 
 bool Interception::may_grant(node::FileUse& use) {
-  constexpr uid_t kOrdinaryUser = 1;
+  constexpr Writer kOrdinaryUser{.user = 1};
   const int access = use.open_flags & O_ACCMODE;
   return (access == O_WRONLY || access == O_RDWR) && !use.direct && use->descriptors == 1 &&
          open_files_.leases().has_lease(*use) && !use->has_unacknowledged() && !use->write_back.failing() &&

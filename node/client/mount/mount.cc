@@ -346,11 +346,11 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
 }
 
 Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
-                                    std::optional<std::uint32_t> owner) {
+                                    std::optional<std::uint32_t> owner, DropPages drop) {
   CO_RETURN_IF_ERROR(check_writable(inode));
   if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
   changed_.forget(inode.id);
-  auto status = co_await request_set(inode, std::move(change), size, owner);
+  auto status = co_await request_set(inode, std::move(change), size, owner, drop);
   directories_.note_told(inode, options_.files.valid);
   co_return status;
 }
@@ -396,7 +396,8 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
 }
 
 Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange change,
-                                            std::optional<std::uint64_t> size, std::optional<std::uint32_t> owner) {
+                                            std::optional<std::uint64_t> size, std::optional<std::uint32_t> owner,
+                                            DropPages drop) {
   // Otherwise the request has a condition for that.
   const bool buffers = inode.file ? files_.leases().may_buffer(inode) : entries_.may_change(inode, 0);
   if (size || buffers) CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
@@ -406,7 +407,7 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   if (size && !xattrs && !sets_status(change)) co_return co_await status(inode);
   if (!xattrs && (buffers || !owner) && files_.set_later(inode, change)) {
     CO_RETURN_IF_ERROR(co_await files_.leases().publish(inode));
-    co_return co_await status(inode);
+    co_return co_await status(inode, drop);
   }
   // They describe the bytes that were written before, as by `cp -a`. Storing those later would remove them.
   if (std::ranges::any_of(change.xattrs, describes_content))

@@ -93,7 +93,7 @@ class Mount {
   Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
   // `owner`: fails with not_owner() unless the file belongs to this user.
   Task<Result<FileStatus>> set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
-                               std::optional<std::uint32_t> owner = std::nullopt);
+                               std::optional<std::uint32_t> owner = std::nullopt, DropPages drop = DropPages::wait);
   Task<Result<std::string>> read_link(MountedInode& inode);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
 
@@ -149,7 +149,7 @@ class Mount {
   Task<Result<Inode>> send_attributes(MountedInode& inode, AttributeChange change, std::optional<std::uint32_t> owner);
   Task<Status> check_owner(MountedInode& inode, std::optional<std::uint32_t> owner);
   Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
-                                       std::optional<std::uint32_t> owner);
+                                       std::optional<std::uint32_t> owner, DropPages drop);
 
   Env& env_;
   const MountOptions options_;
