@@ -1,7 +1,8 @@
-// Reads a file in segments, ahead of a program that reads it in order.
+// Reads a file in segments, ahead of the programs that read it in order.
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <vector>
@@ -29,11 +30,19 @@ class ReadAhead {
  private:
   struct Segment;
   using SegmentPtr = std::shared_ptr<Segment>;
+  // Reads that follow each other.
+  struct Stream {
+    std::uint64_t next = 0;    // where they continue
+    std::uint64_t window = 0;  // size of the next segment; 0 for random access
+    std::uint64_t used = 0;    // the number of its last read
+    bool continued = false;    // it has had more than one
+  };
   static Task<void> fill(Fetch fetch, SegmentPtr segment);
-  SegmentPtr begin_segment(std::uint64_t offset, std::uint64_t end);
-  SegmentPtr segment_at(std::uint64_t offset, std::uint64_t end);
-  void note_read(std::uint64_t offset, std::uint64_t end);
-  void fetch_ahead(std::uint64_t end);
+  SegmentPtr begin_segment(Stream& stream, std::uint64_t offset, std::uint64_t end);
+  SegmentPtr segment_at(Stream& stream, std::uint64_t offset, std::uint64_t end);
+  Stream& note_read(std::uint64_t offset, std::uint64_t end);
+  void forget_unused();
+  void fetch_ahead(Stream& stream, std::uint64_t end);
 
   Env& env_;
   TaskGroup& group_;
@@ -41,8 +50,8 @@ class ReadAhead {
   const Fetch fetch_;
   const net::LinkMeter& link_;
   std::map<std::uint64_t, SegmentPtr> segments_;  // by offset; they do not overlap
-  std::uint64_t next_ = 0;                        // where a program that reads in order continues
-  std::uint64_t window_ = 0;                      // size of the next segment; 0 for random access
+  std::list<Stream> streams_{Stream()};           // the last one used first; never empty
+  std::uint64_t reads_ = 0;
 };
 
 }  // namespace vnetfs::node

@@ -1,4 +1,5 @@
 // What reads of a mount return and cost while the file is being written.
+#include "node/client/mount/read_ahead.h"
 #include "node/client/transfer/chunk_cache.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/mount_rig.h"
@@ -198,7 +199,55 @@ Task<Status> write_during_read(Env& env, FakeKernel& kernel) {
   co_return Status();
 }
 
+struct FetchCounts {
+  std::uint64_t requests = 0, bytes = 0;
+};
+
+Task<Result<Buffer>> count_fetch(Env& env, FetchCounts& counts, std::uint64_t length) {
+  ++counts.requests;
+  counts.bytes += length;
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(1)));
+  co_return Buffer::allocate(length);
+}
+
+Task<Result<FetchCounts>> read_at(Env& env, std::uint64_t size, std::vector<std::uint64_t> offsets,
+                                  std::uint64_t length) {
+  FetchCounts counts;
+  net::LinkMeter link(env);
+  link.add_round_trip(microseconds(100));
+  TaskGroup group(env.loop());
+  auto fetch = [&](std::uint64_t, std::uint64_t bytes) { return count_fetch(env, counts, bytes); };
+  ReadAhead reader(env, group, size, fetch, link);
+  for (const std::uint64_t offset : offsets) CO_RETURN_IF_ERROR(co_await reader.read(offset, length));
+  co_await group.join();
+  co_return counts;
+}
+
 }  // namespace
+
+TEST_CASE("a mount reads ahead of several programs that read parts of a file") {
+  constexpr std::uint64_t kSize = 256 * kMiB, kRead = 128 * kKiB;
+  sim::World world(1);
+  for (const std::uint64_t readers : {1u, 4u, 8u}) {
+    std::vector<std::uint64_t> offsets;
+    for (std::uint64_t at = 0; at < kSize / readers; at += kRead)
+      for (std::uint64_t reader = 0; reader < readers; ++reader) offsets.push_back(reader * (kSize / readers) + at);
+    const Result<FetchCounts> counts = world.run(world.add_machine(), read_at, kSize, offsets, kRead);
+    CAPTURE(readers);
+    EXPECT_LE(counts->bytes, kSize * 11 / 10);
+    EXPECT_LE(counts->requests, offsets.size() / 6);
+  }
+}
+
+TEST_CASE("a mount hardly reads ahead of random pages") {
+  constexpr std::uint64_t kSize = 32 * kMiB;
+  sim::World world(1);
+  sim::Dice dice = world.dice("pages");
+  std::vector<std::uint64_t> offsets(20'000);
+  for (std::uint64_t& offset : offsets) offset = dice.below(kSize / kTablePage) * kTablePage;
+  const Result<FetchCounts> counts = world.run(world.add_machine(), read_at, kSize, offsets, kTablePage);
+  EXPECT_LE(counts->bytes, offsets.size() * kTablePage * 11 / 10);
+}
 
 TEST_CASE("a mount reads a file once while a program syncs it") { MountRig().run(read_beside_writer); }
 
