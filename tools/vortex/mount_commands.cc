@@ -210,7 +210,9 @@ std::vector<cli::Command> mount_commands() {
        {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
        {"--foreground", "", "do not continue in the background; print log messages"}},
       "Returns when the files are accessible; a process in the background serves them until they are unmounted.\n"
-      "While the cluster cannot be reached, programs wait; with --timeout, their calls fail after that time.\n"
+      "While the cluster cannot be reached, programs wait. Only if --timeout is given do their calls fail after that "
+      "time;\n"
+      "its default does not apply to them.\n"
       "'man mount.vortex' says what programs can rely on, on one machine and between several."));
   all.push_back(
       cli::declare("Files", "unmount", "MOUNTPOINT", "unmount a directory", unmount_directory,

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/backoff.h"
+#include "base/log.h"
 #include "dht/partition/key_space.h"
 #include "node/model/access/file_handle.h"
 #include "node/model/protocol/refer_time.h"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr Duration kRetryPauseMin = milliseconds(8), kRetryPauseMax = milliseconds(250);
 constexpr Duration kOrdinaryTimeout = seconds(30);
+// Longer than a failover takes.
+constexpr Duration kOutageReportedAfter = seconds(10);
 
 // What applies to each attempt, and to errors that are not waited out. Callers add time for large changes, and subtract
 // what has passed.
@@ -77,7 +80,7 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
   const Instant begun = env_.now();
   const Duration ordinary = ordinary_timeout(timeout);
   Backoff backoff(env_, begun + timeout, kRetryPauseMin, kRetryPauseMax);
-  bool unknown = false, met_stranger = false;
+  bool unknown = false, met_stranger = false, reported = false;
   std::optional<Error> isolation;  // says more than the errors of nodes that are down
   NodeSelector::Route first = member && *member ? NodeSelector::Route{*member} : selector_.route_for(route);
   for (std::optional<net::Target>& chosen = first.leader;; chosen.reset()) {
@@ -87,6 +90,7 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
     options.partition = std::exchange(first.partition, std::nullopt);
     const Status sent = co_await peers_.send(target, exchange, std::move(options));
     if (!chosen) selector_.ended(target);
+    if (sent.ok() && reported) env_.log().info("client", "the cluster answers again");
     if (sent.ok()) co_return sent;
     const Error& error = sent.error();
     // This node cannot serve the client at the moment, because it has no contact to a majority.
@@ -108,6 +112,8 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
       if (unknown && (lost || refused || later)) co_return Code::outcome_unknown;
       co_return isolation&& error.is(Code::unreachable) ? *isolation : error;
     }
+    if (waits_out(error) && env_.now() - begun >= kOutageReportedAfter && !std::exchange(reported, true))
+      env_.log().warn("client", "a request waits until the cluster can serve it", Field("why", error));
     for (Change* change : changes) change->is_retry = change->is_retry || unknown;
     CO_RETURN_IF_ERROR(co_await backoff.pause());
   }
