@@ -349,6 +349,31 @@ def change_replaced(here, there, rounds):
     expect(not errors, f"{len(errors)} calls failed: {sorted(set(errors))}")
 
 
+def own_writes(here, there, rounds):
+    """A program reads what it has just written, across pages that others on both machines keep reading."""
+    size, stop = 200_000, threading.Event()
+    write(here + "/f", bytes(size))
+
+    def keep_reading(side):
+        with open(side + "/f", "rb", buffering=0) as file:
+            while not stop.wait(0.002):
+                os.pread(file.fileno(), random.choice((4096, size)), random.randrange(size))
+
+    readers = [threading.Thread(target=keep_reading, args=(side,)) for side in (here, there)]
+    for reader in readers:
+        reader.start()
+    wrong = 0
+    with open(here + "/f", "r+b", buffering=0) as file:
+        for _ in range(3 * rounds):
+            offset, data = random.randrange(size), os.urandom(random.choice((4096, 9000, 100_000)))
+            os.pwrite(file.fileno(), data, offset)
+            wrong += os.pread(file.fileno(), len(data), offset) != data
+    stop.set()
+    for reader in readers:
+        reader.join()
+    expect(wrong == 0, f"{wrong} reads have returned old bytes")
+
+
 def tail(here, there, rounds):
     """A reader follows a log to which both machines append."""
     def append(side):
@@ -406,7 +431,7 @@ def privileges(here, there, rounds):
     of_owner = (lambda: os.chown(name, 0, 0), lambda: os.fchown(file, -1, 0), lambda: os.chown(name, -1, -1))
     cases = [(change, as_user, 0o6777, 0o777) for change in of_content]
     cases += [(change, contextlib.nullcontext, 0o6777, 0o6777) for change in of_content]
-    cases += [(change, contextlib.nullcontext, 0o6777, 0o777) for change in of_owner]
+    cases += [(change, contextlib.nullcontext, 0o6777, 0o777) for change in of_owner[:2]]
     cases += [(of_owner[0], contextlib.nullcontext, 0o6766, 0o2766), (of_owner[2], as_user, 0o6777, 0o6777)]
     for number, (change, user, before, after) in enumerate(cases):
         os.pwrite(file, b"first", 0)  # the kernel notes that there is nothing to remove
@@ -419,8 +444,10 @@ def privileges(here, there, rounds):
         os.chmod(there + "/f", 0o777)
     for number, change in enumerate(of_content + of_owner):
         os.pwrite(file, b"first", 0)
+        os.chmod(there + "/f", 0o6777)
         os.setxattr(there + "/f", "security.capability", capabilities)
         change()
+        expect(change in of_owner or os.stat(there + "/f").st_mode & 0o6000 == 0o6000, f"change {number} has removed a bit")
         expect(not os.listxattr(there + "/f"), f"change {number} has left the capabilities")
     for each in directory, source, file:
         os.close(each)
@@ -495,7 +522,8 @@ def wait_channel(thread):
 
 
 PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, lock_file, direct, sparse,
-         racing, both_rename, change_replaced, tail, descriptors, privileges, git_add, suspended, beside_waiting)
+         racing, both_rename, change_replaced, own_writes, tail, descriptors, privileges, git_add,
+         suspended, beside_waiting)
 
 
 def main():

@@ -160,11 +160,12 @@ std::optional<std::uint32_t> required_owner(FuseServer& server, fuse_req_t reque
   return program.uid;
 }
 
-// A truncation does that, and chown(), which may set nothing at all.
+// A truncation does that, and chown(), which may set nothing at all. But such a request also precedes a write to a file
+// with capabilities.
 bool removes_set_id(fuse_req_t request, const MountedInode& inode, const AttributeRequest& wanted) {
   if (inode.directory() || wanted.change.mode) return false;
-  if (wanted.size) return !writer_of(request).keeps_set_id();
-  return wanted.change.uid || wanted.change.gid || wanted.change.empty();
+  if (wanted.size || wanted.change.empty()) return !writer_of(request).keeps_set_id();
+  return wanted.change.uid || wanted.change.gid;
 }
 
 Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, struct stat values, int to_set,
@@ -281,6 +282,7 @@ Task<void> read(FuseServer& server, fuse_req_t request, MountedInode&, std::size
     const auto current = co_await server.open_files().status(use.inode(), node::DropPages::later);
     if (!current.ok()) co_return fail(request, current.error());
   }
+  use->watch.recent_reads.add({static_cast<std::uint64_t>(offset), size}, fuse_req_ctx(request)->pid);
   auto bytes = co_await server.open_files().read(use, static_cast<std::uint64_t>(offset), size);
   if (!bytes.ok()) co_return fail(request, bytes.error());
   std::vector<iovec> parts;

@@ -67,6 +67,7 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
     use->watch.uncached_from = UINT64_MAX;
   }
   write.by_program = info->writepage == 0;
+  if (write.by_program && through_pages && !write.direct) write.place.thread = fuse_req_ctx(request)->pid;
   const bool privileged = write.by_program && without_privileges(*use, writer_of(request));
   const bool waits = write.syncs || privileged || outdates_pages(*use, write);
   if (!waits && server.open_files().try_write(use, write.place, bytes)) return reply_written(request, size);

@@ -95,11 +95,13 @@ void FileReads::note_stored(OpenFile& file, const Inode& now) {
   edit_bytes_ += bytes;
 }
 
-void FileReads::note_written(MountedInode& inode, FileRange written) {
+void FileReads::note_written(MountedInode& inode, FileRange written, std::optional<int> thread) {
+  FileWatch& watch = inode.file->watch;
+  const bool undone = thread && std::exchange(watch.recent_reads, {}).may_have_undone(written, *thread);
   auto overlaps = [written](const FileRange& read) {
     return read.offset < written.offset + written.length && written.offset < read.offset + read.length;
   };
-  if (std::ranges::none_of(inode.file->watch.reads, overlaps)) return;
+  if (!undone && std::ranges::none_of(watch.reads, overlaps)) return;
   // The kernel drops a page only after its read is answered.
   group_.spawn(files_.drop_ranges(inode, std::vector<FileRange>(1, written)));
 }

@@ -16,8 +16,8 @@ class FileReads : OpenFilesPart {
   Task<Result<std::vector<Buffer>>> read(FileUse& use, std::uint64_t offset, std::uint64_t length);
   // The changes in `sending`, and no others, have made `now` of the file's inode. Its reader applies them itself.
   void note_stored(OpenFile& file, const Inode& now);
-  // The kernel may keep what a read in progress returns, although it lacks these bytes.
-  void note_written(MountedInode& inode, FileRange written);
+  // The kernel may keep what a concurrent read returns, although it lacks these bytes. `thread`: as in WritePosition.
+  void note_written(MountedInode& inode, FileRange written, std::optional<int> thread);
 
  private:
   struct View;

@@ -60,6 +60,25 @@ struct LockLease {
   std::size_t requests = 0;  // for locks, to the cluster; there are none unless the state is `none`
 };
 
+// What programs have read into the kernel's pages since the last write. The kernel copies a write into its pages before
+// it sends it. If they are dropped in between, another thread can fill them again with the old bytes.
+class RecentReads {
+ public:
+  // `thread`: 0 if it is not known.
+  void add(FileRange range, int thread) {
+    thread_ = end_ == 0 || thread == thread_ ? thread : 0;
+    begin_ = std::min(begin_, range.offset);
+    end_ = std::max(end_, range.offset + range.length);
+  }
+  bool may_have_undone(FileRange written, int thread) const {
+    return (thread == 0 || thread != thread_) && begin_ < written.offset + written.length && written.offset < end_;
+  }
+
+ private:
+  std::uint64_t begin_ = UINT64_MAX, end_ = 0;  // around all of them
+  int thread_ = 0;                              // if it has made all of them
+};
+
 // The state of a file that programs may read from the kernel's pages (watched_files.cc).
 struct FileWatch {
   bool wanted = false;
@@ -72,6 +91,7 @@ struct FileWatch {
   Instant leased_at{};         // when a lease showed last that the file had not changed
   Instant ranges_dropped{};    // when only some pages were dropped last
   std::list<FileRange> reads;  // that wait for chunks
+  RecentReads recent_reads;
 };
 
 // The state of a file that programs may read and write through shared memory (docs/design/interception.md).

@@ -66,6 +66,7 @@ class OpenFiles {
   struct WritePosition {
     std::uint64_t offset = 0;
     bool append = false;
+    std::optional<int> thread = {};  // of the program, if the kernel has copied the bytes into its pages
   };
   // Returns false if the write has to wait: call write() then.
   bool try_write(Use& use, WritePosition place, ByteView bytes);

@@ -183,6 +183,22 @@ Task<void> check_table_page(MountedTable& table, std::size_t page) {
   EXPECT(read.ok());
 }
 
+Task<Status> write_after_reads(Env&, FakeKernel& kernel) {
+  constexpr int kWriter = 10, kOther = 11;
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor file, co_await kernel.create("file"));
+  // Each write begins at another offset of the first page. Only one is after another thread's read of that page.
+  const std::vector<std::pair<std::uint64_t, int>> reads = {{0, kWriter}, {0, kOther}, {kTablePage, kOther}};
+  for (OpenFiles::WritePosition place{.thread = kWriter}; const auto& [offset, thread] : reads) {
+    (*file)->watch.recent_reads.add({offset, kTablePage}, thread);
+    CO_RETURN_IF_ERROR(co_await kernel.mount.files().write(*file, place, ByteVector(5, 'x')));
+    place.offset += 5;
+  }
+  CO_RETURN_IF_ERROR(co_await kernel.store(*file));
+  const DroppedRanges expected = {{5, 5}};
+  EXPECT(kernel.dropped_ranges == expected);
+  co_return Status();
+}
+
 Task<Status> write_during_read(Env& env, FakeKernel& kernel) {
   MountedTable table(env, kernel);
   CO_RETURN_IF_ERROR(co_await table.create(false));
@@ -265,6 +281,10 @@ TEST_CASE("a mount reads on when the chunks of its version are erased") {
 TEST_CASE("a mount drops only the pages that another one has patched") { MountRig().run(drop_changed_pages); }
 
 TEST_CASE("a mount drops a page that is written while it is read") { MountRig().run(write_during_read); }
+
+TEST_CASE("a mount drops a page that another thread may have read behind a write") {
+  MountRig().run(write_after_reads);
+}
 
 TEST_CASE("the chunk cache of a mount returns ranges, and scans do not evict its nodes") {
   ChunkCache cache({.content_bytes = 4 * kKiB});
