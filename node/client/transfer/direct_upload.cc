@@ -14,6 +14,8 @@ namespace {
 
 // The second one has fresh terms.
 constexpr int kDirectAttempts = 2;
+// A commit whose outcome is unknown after a longer time has met an outage.
+constexpr Duration kCommittedAgainWithin = seconds(10);
 
 // Content-defined chunks are chosen for their deduplication, which must not depend on the directory.
 bool is_one_chunk(const chunker::CutPolicy& cut, std::uint64_t size) {
@@ -74,8 +76,13 @@ Task<Result<std::optional<Inode>>> DirectUpload::store(std::string path, StreamP
     auto receipts = co_await send(*upload, chunk);
     if (receipts.ok()) {
       DirectCopies copies{terms, std::move(*receipts)};
+      const Instant begun = env_.now();
       auto stored = co_await commit(path, chunk, std::move(copies));
       if (stored.ok()) co_return std::optional(std::move(*stored));
+      if (stored.is(Code::outcome_unknown)) {
+        std::optional<Inode> again = co_await commit_again(path, chunk, terms, begun);
+        if (again) co_return again;
+      }
       if (!stored.is(Code::forgotten)) co_return stored.error();
     } else {
       // The present policy may ask for fewer copies, or for other disks.
@@ -121,14 +128,34 @@ Task<Result<std::vector<Receipt>>> DirectUpload::send(const OpenedUpload& upload
   co_return std::move(pending.durable);
 }
 
-Task<Result<Inode>> DirectUpload::commit(std::string path, const chunker::StoredChunk& chunk, DirectCopies copies) {
+Task<Result<Inode>> DirectUpload::commit(std::string path, const chunker::StoredChunk& chunk, DirectCopies copies,
+                                         bool is_retry) {
   chunker::ManifestBuilder builder;
   builder.add(chunker::Extent::of(chunk));
   CommitRequest request{.manifest = builder.finish(), .attributes = options_.attributes, .direct = std::move(copies)};
   kill_point(env_, kill_points::kClientUploaded);
-  auto committed = co_await files_.commit(std::move(path), std::move(request), options_.change);
+  Change change = options_.change;
+  change.is_retry = change.is_retry || is_retry;
+  auto committed = co_await files_.commit(std::move(path), std::move(request), std::move(change));
   kill_point(env_, kill_points::kClientCommitted);
   co_return committed;
+}
+
+// The eviction of the node that has the request both loses its response and moves the fence, so that the repeated
+// request is refused. With the same operation id, the new commit finds the first one if that has succeeded.
+Task<std::optional<Inode>> DirectUpload::commit_again(std::string path, const chunker::StoredChunk& chunk,
+                                                      DirectTerms terms, Instant begun) {
+  if (env_.now() - begun >= std::min(kCommittedAgainWithin, options_.change.timeout / 2)) co_return std::nullopt;
+  const auto upload = co_await files_.open_direct(path, UploadKind::direct_file, true, options_.record_timeout);
+  if (!upload.ok()) co_return std::nullopt;
+  const DirectTerms& present = upload->direct->terms;
+  if (present.fence == terms.fence || present.policy != terms.policy) co_return std::nullopt;
+  auto receipts = co_await send(*upload, chunk);
+  if (!receipts.ok() || env_.now() - begun >= kOperationsKept / 3) co_return std::nullopt;
+  DirectCopies copies{present, std::move(*receipts)};
+  auto stored = co_await commit(std::move(path), chunk, std::move(copies), true);
+  if (!stored.ok()) co_return std::nullopt;
+  co_return std::move(*stored);
 }
 
 }  // namespace vnetfs::node

@@ -24,7 +24,11 @@ class DirectUpload {
   Task<Result<std::optional<chunker::ChunkBuffer>>> read(std::size_t size, StreamPrefix& prefix, ByteSource& source);
   // Returns the receipts for enough durable copies.
   Task<Result<std::vector<Receipt>>> send(const OpenedUpload& upload, const chunker::StoredChunk& chunk);
-  Task<Result<Inode>> commit(std::string path, const chunker::StoredChunk& chunk, DirectCopies copies);
+  Task<Result<Inode>> commit(std::string path, const chunker::StoredChunk& chunk, DirectCopies copies,
+                             bool is_retry = false);
+  // After a commit whose outcome is unknown, and which began at `begun`. Nothing if it stays unknown.
+  Task<std::optional<Inode>> commit_again(std::string path, const chunker::StoredChunk& chunk, DirectTerms terms,
+                                          Instant begun);
 
   Env& env_;
   MetadataClient& files_;
