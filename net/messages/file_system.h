@@ -11,13 +11,13 @@
 #define VORTEX_LOOKUP_MESSAGES(X) \
   X(129, ListFiles, ListFilesRequest, node::DetailedListing, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(146, LocateFile, LocateFileRequest, LocateFileResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
-  X(163, LookUpFile, LookUpFileRequest, LookUpFileResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
+  X(163, LookUpFile, LookUpFileRequest, LookUpFileResponse, 256 * kKiB, 0, kPayloadMax, frame, true, client, normal) \
   X(169, ReadPath, ReadPathRequest, ReadPathResponse, 512 * kKiB, 0, 0, frame, true, member, normal) \
   X(250, ListTree, ListTreeRequest, node::TreePage, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(376, ListObjects, ListObjectsRequest, node::ObjectPage, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(377, WalkObjects, WalkObjectsRequest, WalkObjectsResponse, kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(283, ReadSmallFiles, ReadSmallFilesRequest, ReadSmallFilesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(285, FindObject, FindObjectRequest, FindObjectResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
+  X(285, FindObject, FindObjectRequest, FindObjectResponse, 256 * kKiB, 0, kPayloadMax, frame, true, client, normal) \
   X(284, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
 
 #define VORTEX_CHUNK_MESSAGES(X) \

@@ -4,10 +4,10 @@
 #include "node/model/protocol/edit_request.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/departure.h"
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/journal_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/new_entry.h"
-#include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/model/schema/session.h"
@@ -88,6 +88,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<Entry>(input);
   try_record<Inode>(input);
   try_record<SmallContent>(input);
+  try_record<EditRecord>(input);
+  if (Patches edited; apply_edit_record(input, edited).ok()) CHECK(Patches::decode(edited.encode()).ok());
   try_record<OperationRecord>(input);
   try_record<Upload>(input);
   try_record<Release>(input);

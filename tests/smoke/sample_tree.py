@@ -22,15 +22,15 @@ def write(path, content):
 
 
 def store_with_log(cluster, path):
-    """Creates a file with a write log that has an index block. The log stays, since a compaction needs the old name."""
+    """Creates a file with a write log that has an index block, and with edit records."""
 
     def logged():
-        cluster.run("store", "-", path + "-new", stdin=random.Random(3).randbytes(MIB) * 32)
-        cluster.run("bench", "overwrite", "--file", path + "-new", "--count", "1200")
-        cluster.run("mv", path + "-new", path)
+        cluster.run("store", "-", path, stdin=random.Random(3).randbytes(MIB) * 32)
+        cluster.run("bench", "overwrite", "--file", path, "--count", "1600")
         return cluster.json("where", path)["write_log_from"] is not None
 
-    until("every write log is compacted at once", logged)
+    until("no write log is begun", logged)
+    cluster.run("store", "--offset", "5000", "-", path, stdin=b"not folded")
 
 
 def store_sample(cluster, path):
@@ -62,6 +62,9 @@ def store_sample(cluster, path):
     cluster.run("policy", "set", path + "/fine", "chunk=4KiB", "compression=none", "inline-max=0")
     cluster.run("store", "-", path + "/fine/many", stdin=draw.randbytes(4096) * 1100 + draw.randbytes(300_000))
     cluster.run("store", "-", path + "/fine/tiny", stdin=b"in a chunk")
+    # More edits than the content record of a copy, or the body of a response, could hold.
+    for offset in range(500_000, 1_000_000, 100_000):
+        cluster.run("store", "--offset", str(offset), "-", path + "/text", stdin=draw.randbytes(60_000))
     # Parts of chunks, patches, and a patch behind the end.
     cluster.run("store", "--offset", "100000", "-", path + "/text", stdin=draw.randbytes(100_000))
     cluster.run("store", "--offset", "1000", "-", path + "/patched", stdin=b"changed")

@@ -160,16 +160,18 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
     auto opened = co_await from.files.open(path, from.timeout);
     if (!opened.ok()) co_return from.failed(remote::Attempt::read, path, opened.error());
     if (!opened->inode.manifest) co_return Error(Code::busy, path + " is being changed; try again");
-    out.put("small_changes", opened->inode.patched);
-    const auto log = opened->inode.patched && opened->content ? node::Patches::log_in(*opened->content) : std::nullopt;
-    const bool logged = log && !log->empty();
-    out.put("write_log_from", logged ? json(log->base) : json());
+    node::Patches patches;
+    if (opened->inode.patched && opened->content) {
+      CO_ASSIGN_OR_RETURN(patches, node::Patches::decode(*opened->content));
+    }
+    out.put("small_changes", !patches.empty());
+    out.put("write_log_from", patches.has_logged() ? json(patches.log->base) : json());
     CO_RETURN_IF_ERROR(
         co_await show_extents(from, std::move(*opened->inode.manifest), count.value_or(UINT64_MAX), out));
-    if (logged)
-      out.text("the extents from offset " + std::to_string(log->base) +
+    if (patches.has_logged())
+      out.text("the extents from offset " + std::to_string(patches.log->base) +
                " on are the write log: changes that are not in their places yet\n");
-    if (opened->inode.patched) out.text("small changes that are not in chunks yet are stored in this partition\n");
+    if (!patches.empty()) out.text("small changes that are not in chunks yet are stored with the metadata\n");
     co_return Status();
   }
   out.put("inline", true);

@@ -68,7 +68,8 @@ Task<ChunkContent> FileAssembler::read(ChunkId chunk) {
   co_return content;
 }
 
-Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result<ByteVector> record, ContentSink* to) {
+Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result<ByteVector> record, ContentSink* to,
+                                                bool lacks_edits) {
   Outcome outcome{.size = inode.size};
   if (inode.small()) {
     if (!record.ok()) co_return Outcome{State::lost, inode.size, std::string(record.error().message())};
@@ -94,7 +95,8 @@ Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result
   CO_RETURN_IF_ERROR(job.written);
   if (!job.missing.empty()) outcome.detail = missing_text(std::move(job.missing));
   // With a write log, they can have any size.
-  if (!*complete) outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("recent changes are missing");
+  if (!*complete || lacks_edits)
+    outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("recent changes are missing");
   if (to != nullptr) CO_RETURN_IF_ERROR(to->write_patches(*patches));
   job.has_data = job.has_data || !patches->empty();
   if (!outcome.detail.empty()) outcome.state = job.has_data ? State::partial : State::lost;

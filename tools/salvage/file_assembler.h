@@ -30,7 +30,8 @@ class FileAssembler {
         window_(env.loop(), kChunksAtOnce) {}
 
   // `record`: the content record of the file, if it has one. The references must outlive the call.
-  Task<Result<Outcome>> write_file(const node::Inode& inode, Result<ByteVector> record, ContentSink* to);
+  Task<Result<Outcome>> write_file(const node::Inode& inode, Result<ByteVector> record, ContentSink* to,
+                                   bool lacks_edits);
   Task<Result<Outcome>> write_chunk(ChunkId chunk, ContentSink* to);
   // Whether a file has needed the chunk.
   bool used(const ChunkId& chunk) const { return used_.find(chunk.bytes).has_value(); }

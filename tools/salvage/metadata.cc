@@ -31,7 +31,7 @@ bool is_salvaged(const dht::KeyView& key) {
   const auto kind = static_cast<RecordKind>(key.name.front());
   return kind == RecordKind::header || kind == RecordKind::part || kind == RecordKind::fork ||
          kind == RecordKind::modified || kind == RecordKind::entry || kind == RecordKind::content ||
-         kind == RecordKind::trash || is_setting(key);
+         kind == RecordKind::edit || kind == RecordKind::trash || is_setting(key);
 }
 
 // Such as a replica that is waiting for its first copy, or of which only the record of its loss is left.

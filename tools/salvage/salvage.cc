@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/keys.h"
 #include "tools/remote/file_text.h"
@@ -80,6 +81,8 @@ class Salvager {
   Task<Result<Outcome>> write_regular(File& file, State expected);
   Task<Result<Outcome>> assemble(File& file, ContentSink* to);
   Result<ByteVector> content_record(const File& file);
+  // Adds the edit records that can be read. False if there are others.
+  bool add_edits(const node::Inode& file, ByteVector& content);
   Status add_links();
   Status make_lost_and_found(const std::string& name);
   Status note(const std::string& path, bool named, Result<Outcome> outcome);
@@ -312,17 +315,34 @@ Task<Result<Outcome>> Salvager::write_regular(File& file, State expected) {
 }
 
 Task<Result<Outcome>> Salvager::assemble(File& file, ContentSink* to) {
-  if (!file.chunk) co_return co_await assembler_.write_file(file.inode, content_record(file), to);
-  Result<Outcome> outcome = co_await assembler_.write_chunk(*file.chunk, to);
-  if (outcome.ok()) file.inode.size = outcome->size;
-  co_return outcome;
+  if (file.chunk) {
+    Result<Outcome> outcome = co_await assembler_.write_chunk(*file.chunk, to);
+    if (outcome.ok()) file.inode.size = outcome->size;
+    co_return outcome;
+  }
+  Result<ByteVector> content = content_record(file);
+  const bool lacks_edits = content.ok() && file.inode.edits && !add_edits(file.inode, *content);
+  co_return co_await assembler_.write_file(file.inode, std::move(content), to, lacks_edits);
+}
+
+bool Salvager::add_edits(const node::Inode& file, ByteVector& content) {
+  Result<node::Patches> patches = node::Patches::decode(content);
+  if (!patches.ok()) return false;
+  bool complete = true;
+  for (std::uint64_t number = file.edits->first; number < file.edits->end; ++number) {
+    const Result<ByteVector> record = metadata_.value(node::edit_key(file.id, number));
+    if (!record.ok() || !node::apply_edit_record(*record, *patches).ok()) complete = false;
+  }
+  content = patches->encode();
+  return complete;
 }
 
 Result<ByteVector> Salvager::content_record(const File& file) {
   if (!file.inode.has_content_record()) return ByteVector();
   const dht::Key key = node::key_of(file.partition_key, RecordKind::content, file.inode.id.bytes);
   ASSIGN_OR_RETURN(node::SmallContent content, metadata_.decoded<node::SmallContent>(key));
-  if (content.etag != file.inode.etag) return Error(Code::damaged, "its content is that of another version");
+  if (content.etag != file.inode.content_record_etag())
+    return Error(Code::damaged, "its content is that of another version");
   used_.put(dht::SortKey(key).view());
   return std::move(content.bytes);
 }

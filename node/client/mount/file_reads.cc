@@ -61,6 +61,10 @@ std::optional<std::vector<FileRange>> changed_ranges(const OpenFile& known, cons
   std::vector<FileRange> ranges;
   // A compaction has only moved the bytes.
   if (before.etag == after.etag) return ranges;
+  if (found.edits) {
+    add_missing(*found.edits, Patches(), ranges);
+    return ranges;
+  }
   if (before.manifest != after.manifest) return std::nullopt;
   const Result<Patches> older = patches_in(before, known.content), newer = patches_in(after, found.content);
   if (!older.ok() || !newer.ok() || older->log != newer->log) return std::nullopt;
@@ -80,10 +84,35 @@ std::shared_ptr<VersionReader> FileReads::make_reader(const OpenFile& file) {
   return std::make_shared<VersionReader>(std::move(made));
 }
 
+Task<Result<LookedUp>> FileReads::look_up(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  if (!file.reader || !file.inode.manifest) co_return co_await client_.find(inode, true);
+  const KnownContent known{file.inode.etag, file.inode.manifest->etag, file.inode.edits ? file.inode.edits->end : 0};
+  auto found = co_await client_.find(inode, true, known);
+  if (!found.ok() || !found->edits || found->inode.version < file.inode.version) co_return found;
+  // The edits are of no use if the reader has gone, or has taken others meanwhile.
+  if (file.reader && (file.inode.etag == known.etag || file.inode.etag == found->inode.etag)) {
+    if (file.inode.etag != known.etag) found->edits.emplace();
+    co_return found;
+  }
+  co_return co_await client_.find(inode, true);
+}
+
 void FileReads::note_stored(OpenFile& file, const Inode& now) {
-  const std::size_t bytes = file.sending.bytes() + file.sending.pieces().size() * kKeptPieceBytes;
   // After a truncation, the old version would be fetched for nothing.
-  if (!now.manifest || file.sending.cut() || file.descriptors == 0 || bytes > kKeptEditsMax) file.reader.reset();
+  if (!now.manifest || file.sending.cut()) file.reader.reset();
+  keep_edits(file, file.sending);
+}
+
+void FileReads::note_edits(OpenFile& file, const Patches& edits) {
+  WriteBuffer changes;
+  for (const auto& [offset, bytes] : edits.all()) changes.write(offset, bytes);
+  keep_edits(file, changes);
+}
+
+void FileReads::keep_edits(OpenFile& file, const WriteBuffer& edits) {
+  const std::size_t bytes = edits.bytes() + edits.pieces().size() * kKeptPieceBytes;
+  if (file.descriptors == 0 || bytes > kKeptEditsMax) file.reader.reset();
   if (!file.reader) return;
   if (edit_bytes_ + bytes > kKeptEditsMax) {
     for (MountedInode* inode : files_.with_descriptors())
@@ -91,7 +120,7 @@ void FileReads::note_stored(OpenFile& file, const Inode& now) {
     edit_bytes_ = 0;
   }
   if (!file.reader) return;
-  file.reader->edits.add(file.sending, 0, UINT64_MAX);
+  file.reader->edits.add(edits, 0, UINT64_MAX);
   edit_bytes_ += bytes;
 }
 
@@ -114,7 +143,8 @@ Task<Status> FileReads::prepare(FileUse& use, std::uint64_t offset) {
     const std::uint64_t state = use->states;
     // The kernel may hold pages until this read is answered, so they are dropped later.
     CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode(), DropPages::later));
-    if (!use->readable() && use->states == state) co_return Error(Code::stale, "the content was replaced meanwhile");
+    if (!use->reader && !use->readable() && use->states == state)
+      co_return Error(Code::stale, "the content was replaced meanwhile");
   }
 }
 

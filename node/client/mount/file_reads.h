@@ -16,6 +16,10 @@ class FileReads : OpenFilesPart {
   Task<Result<std::vector<Buffer>>> read(FileUse& use, std::uint64_t offset, std::uint64_t length);
   // The changes in `sending`, and no others, have made `now` of the file's inode. Its reader applies them itself.
   void note_stored(OpenFile& file, const Inode& now);
+  // The same for changes of other clients.
+  void note_edits(OpenFile& file, const Patches& edits);
+  // Looks the file up with its content. If it has a reader, the edits since its last version suffice.
+  Task<Result<LookedUp>> look_up(MountedInode& inode);
   // The kernel may keep what a concurrent read returns, although it lacks these bytes. `thread`: as in WritePosition.
   void note_written(MountedInode& inode, FileRange written, std::optional<int> thread);
 
@@ -25,6 +29,7 @@ class FileReads : OpenFilesPart {
   // Afterwards, view_of() can be called until the task is suspended again.
   Task<Status> prepare(FileUse& use, std::uint64_t offset);
   View view_of(OpenFile& file, FileRange range);
+  void keep_edits(OpenFile& file, const WriteBuffer& edits);
   std::shared_ptr<VersionReader> make_reader(const OpenFile& file);
 
   ChunkCache chunks_{ChunkCache::Limits()};

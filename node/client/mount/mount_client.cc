@@ -25,20 +25,27 @@ std::optional<Id> own_lease(const MountedInode* inode) {
 }
 }  // namespace
 
-Task<Result<LookedUp>> MountClient::ask(std::string path, bool content, std::optional<Id> lease) {
-  net::LookUpFileRequest request{.path = path, .content = content, .lease = lease};
+Task<Result<LookedUp>> MountClient::ask(std::string path, bool content, std::optional<Id> lease,
+                                        std::optional<KnownContent> known) {
+  net::LookUpFileRequest request{.path = path, .content = content, .lease = lease, .known = known};
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout()));
   LookedUp found{std::move(response.inode), std::move(response.content), std::move(response.handle)};
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
+  if (response.since_known && known) {
+    CO_ASSIGN_OR_RETURN(found.edits,
+                        Patches::decode(std::exchange(found.content, std::nullopt).value_or(ByteVector())));
+  }
   found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
   if (found.in_snapshot) found.handle = std::move(path);
   if (found.handle.empty()) co_return Error(Code::unsupported, "the cluster issues no file handles");
   co_return found;
 }
 
-MountClient::Request<LookedUp> MountClient::asking(const MountedInode* expected, bool content) {
-  return
-      [this, content, lease = own_lease(expected)](std::string path) { return ask(std::move(path), content, lease); };
+MountClient::Request<LookedUp> MountClient::asking(const MountedInode* expected, bool content,
+                                                   std::optional<KnownContent> known) {
+  return [this, content, known, lease = own_lease(expected)](std::string path) {
+    return ask(std::move(path), content, lease, known);
+  };
 }
 
 Task<Status> MountClient::find_root() {
@@ -62,13 +69,14 @@ Task<Status> MountClient::find_root() {
   co_return Status();
 }
 
-Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content) {
-  auto found = co_await in(directory, name, asking(table_.find(directory, name), content));
+Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content,
+                                            std::optional<KnownContent> known) {
+  auto found = co_await in(directory, name, asking(table_.find(directory, name), content, known));
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
   co_return found;
 }
 
-Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
+Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content, std::optional<KnownContent> known) {
   if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (&inode == &table_.root()) {
     auto found = co_await at(inode, asking(&inode, content));
@@ -80,14 +88,14 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   }
   const std::string pinned = is_pinned(inode) ? inode.file->handle : std::string();
   if (!pinned.empty()) {
-    auto found = co_await ask(pinned, content, own_lease(&inode));
+    auto found = co_await ask(pinned, content, own_lease(&inode), known);
     if (!found.is(Code::expired)) co_return found;
   }
   while (inode.names != nullptr) {
     MountedInode& directory = *inode.names->directory;
     std::string name = inode.names->name;
     InodePin pin(table_, directory);
-    auto found = co_await look_up(directory, name, content);
+    auto found = co_await look_up(directory, name, content, known);
     if (found.ok() && found->inode.id == inode.id) {
       if (table_.find(directory, name) == &inode) table_.add(directory, name, inode);
       // The directory of the refused handle was moved out of reach, but this name is not.

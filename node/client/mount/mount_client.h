@@ -22,7 +22,8 @@ struct LookedUp {
   Inode inode;
   std::optional<ByteVector> content;  // of a small file, or patches, if it was asked for
   std::string handle;
-  bool in_snapshot = false;  // `.snapshots` or below it; the handle is its path
+  bool in_snapshot = false;      // `.snapshots` or below it; the handle is its path
+  std::optional<Patches> edits;  // in place of `content`: the changes since the content that was known
 };
 
 class MountClient {
@@ -42,10 +43,11 @@ class MountClient {
   // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has
   // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.
   Task<Status> find_root();
-  Task<Result<LookedUp>> look_up(MountedInode& directory, std::string name, bool content);
+  Task<Result<LookedUp>> look_up(MountedInode& directory, std::string name, bool content,
+                                 std::optional<KnownContent> known = std::nullopt);
   // Looks the inode up by one of its names, or by its handle if it is a directory or a pinned file.
   // `stale` when it has no name any more, or only names that this mount does not know.
-  Task<Result<LookedUp>> find(MountedInode& inode, bool content);
+  Task<Result<LookedUp>> find(MountedInode& inode, bool content, std::optional<KnownContent> known = std::nullopt);
   // Does not recall this mount's own write lease on the directory.
   Task<Result<DetailedListing>> list(MountedInode& directory, std::string after, std::uint32_t max);
 
@@ -77,8 +79,10 @@ class MountClient {
   // The path of the change is a name in the directory.
   Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
   // Does not recall this mount's own write lease on the inode that is `expected`, which may be null.
-  Request<LookedUp> asking(const MountedInode* expected, bool content);
-  Task<Result<LookedUp>> ask(std::string path, bool content, std::optional<Id> lease);
+  Request<LookedUp> asking(const MountedInode* expected, bool content,
+                           std::optional<KnownContent> known = std::nullopt);
+  Task<Result<LookedUp>> ask(std::string path, bool content, std::optional<Id> lease,
+                             std::optional<KnownContent> known = std::nullopt);
   Task<Status> refresh_handle(MountedInode& directory);
 
   Env& env_;

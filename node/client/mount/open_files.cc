@@ -137,14 +137,13 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
   // A compaction changes only the manifest, and the content record with it.
   const bool other = first || found.inode.etag != file.inode.etag || found.inode.manifest != file.inode.manifest;
   if (other || found.content) file.content = std::move(found.content);
+  if (other && found.edits) reads_.note_edits(file, *found.edits);
+  if (other && !found.edits) file.reader.reset();
   if (!first && found.inode.size > file.inode.size) file.watch.grown = true;
   file.inode = std::move(found.inode);
   inode.mode = file.inode.attributes.mode;
   inode.gid = file.inode.attributes.gid;
-  if (other) {
-    file.reader.reset();
-    ++file.states;
-  }
+  if (other) ++file.states;
   return other && !first;
 }
 
@@ -169,11 +168,11 @@ void OpenFiles::note_shown(MountedInode& inode) {
 Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
   const Instant asked = env_.now();
-  auto found = co_await client_.find(inode, true);
+  auto found = co_await reads_.look_up(inode);
   if (found.is(Code::stale) && !inode.snapshot) {
     const Status pinned = co_await pins_.pin(use);
     if (!pinned.ok() && !is_outdated(pinned.error())) co_return pinned;
-    if (pinned.ok()) found = co_await client_.find(inode, true);
+    if (pinned.ok()) found = co_await reads_.look_up(inode);
   }
   if (!found.ok()) co_return found.error();
   const std::uint64_t size = use->shown_size();
@@ -398,11 +397,13 @@ bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
 
 Task<Result<std::uint64_t>> OpenFiles::find(FileUse& use, std::uint64_t offset, bool hole) {
   Status ready = co_await write_back_.store(use.inode());
-  if (ready.ok() && !use->readable()) ready = co_await refresh(use.inode());
-  // That code would say that only a hole follows.
-  if (ready.is(Code::not_found)) co_return Code::stale;
-  CO_RETURN_IF_ERROR(ready);
   while (true) {
+    // With a reader, the look-up would bring only the latest edits.
+    if (!use->readable()) use->reader.reset();
+    if (ready.ok() && !use->readable()) ready = co_await refresh(use.inode());
+    // That code would say that only a hole follows.
+    if (ready.is(Code::not_found)) co_return Code::stale;
+    CO_RETURN_IF_ERROR(ready);
     const std::uint64_t state = use->states;
     OpenedFile opened{.inode = use->inode, .content = use->content, .path = use->handle};
     FileReader reader(env_, client_.files(), holders_, std::move(opened));

@@ -186,6 +186,10 @@ Task<Result<OpenedFile>> RemoteMetadataClient::open_again(std::string path, Chun
   return open_at(std::move(path), selector_.take_refuser(refused), timeout);
 }
 
+Task<Status> RemoteMetadataClient::report_scattered(std::string path, Duration timeout) {
+  return without_response(look_up({.path = std::move(path), .follow = true, .scattered = true}, timeout));
+}
+
 Task<Result<OpenedFile>> RemoteMetadataClient::open_at(std::string path, std::optional<net::Target> first,
                                                        Duration timeout) {
   net::LookUpFileRequest request{.path = path, .follow = true, .content = true, .handle = false};

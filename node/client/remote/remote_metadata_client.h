@@ -95,6 +95,7 @@ class RemoteMetadataClient final : public MetadataClient {
 
   Task<Result<OpenedFile>> open(std::string path, Duration timeout) override;
   Task<Result<OpenedFile>> open_again(std::string path, ChunkId refused, Duration timeout) override;
+  Task<Status> report_scattered(std::string path, Duration timeout) override;
   Task<Result<Inode>> store_small(std::string path, ByteVector content, Attributes attributes, Change change) override;
   Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
   Task<Result<OpenedUpload>> open_direct(std::string path, UploadKind kind, bool fresh, Duration timeout) override;
@@ -160,6 +161,9 @@ Task<Result<typename Method::Response>> RemoteMetadataClient::call(typename Meth
   net::Reply<Method> reply;
   const net::Exchange exchange(request, reply);
   CO_RETURN_IF_ERROR(co_await send(exchange, changes_in(request), route_of(request), repeatable, timeout, member));
+  if constexpr (std::is_same_v<Method, net::LookUpFile> || std::is_same_v<Method, net::FindObject>) {
+    if (!reply.payload.empty()) reply.response.content = to_vector(reply.payload.view());
+  }
   co_return std::move(reply.response);
 }
 

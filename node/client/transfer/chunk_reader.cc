@@ -149,6 +149,15 @@ Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t fil
   co_return concatenate(buffers);
 }
 
+Task<Result<Buffer>> ChunkReader::read_across(chunker::Extent extent, std::uint64_t file_offset) {
+  if (cache_ != nullptr)
+    if (auto cached = cache_->content(extent.chunk, extent.chunk_offset, extent.length)) co_return *cached;
+  const auto token = holders_.tokens() ? holders_.tokens()->find(extent.chunk) : std::nullopt;
+  if (token && ChunkGrant::withhold_data(*token)) co_return Code::permission_denied;
+  CO_ASSIGN_OR_RETURN(const Buffers buffers, co_await read_chunk(extent, file_offset, 0, extent.length));
+  co_return concatenate(buffers);
+}
+
 Task<Result<Buffers>> ChunkReader::read_buffers(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                                 std::uint64_t count) {
   CHECK(from + count <= extent.length);

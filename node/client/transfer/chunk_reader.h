@@ -44,6 +44,9 @@ class ChunkReader final : public chunker::NodeSource {
   // The same, without copying the bytes of several shards into one buffer.
   Task<Result<Buffers>> read_buffers(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                      std::uint64_t count);
+  // Reads an extent that covers several of the file, and what lies between them in their chunk. `permission_denied` if
+  // this client may read only the bytes that belong to the file.
+  Task<Result<Buffer>> read_across(chunker::Extent extent, std::uint64_t file_offset);
   // Finds the shards of extents that will be read soon, with one request.
   Task<void> prefetch(const std::vector<chunker::FileExtent>& extents);
   // Reads a manifest node. `not_found` when no holder has it and it has no chunk record.

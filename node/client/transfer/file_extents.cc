@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "base/bounded_tasks.h"
+
 namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kLogExtentsPerLookup = 1024;
+constexpr std::size_t kLogExtentsPerLookup = 1024, kIndexBlocksAtOnce = 16;
 
 // The beginning of the range, as far as it is in this extent.
 FilePart part_in(const chunker::FileExtent& stored, const LogIndex::Range& range) {
@@ -38,8 +40,7 @@ Task<Result<std::vector<chunker::FileExtent>>> extents_behind(chunker::NodeSourc
   co_return all;
 }
 
-Task<Result<ByteVector>> FileExtents::read_block(IndexBlock block) {
-  ByteVector bytes;
+Task<Status> FileExtents::read_block(IndexBlock block, ByteVector& bytes) {
   while (bytes.size() < block.length) {
     const std::uint64_t at = log_->offset_of(block.position) + bytes.size();
     const chunker::FileExtent stored = *extent_from(logged_, at);
@@ -49,7 +50,7 @@ Task<Result<ByteVector>> FileExtents::read_block(IndexBlock block) {
     CO_ASSIGN_OR_RETURN(const Buffer read, co_await chunks_.read(stored.extent, stored.offset, from, count));
     bytes.insert(bytes.end(), read.view().begin(), read.view().end());
   }
-  co_return bytes;
+  co_return Status();
 }
 
 Task<Status> FileExtents::load_index() {
@@ -62,11 +63,12 @@ Task<Status> FileExtents::load_index() {
   if (index_) co_return Status();
   CO_RETURN_IF_ERROR(validate(*log_, manifest_));
   CO_ASSIGN_OR_RETURN(logged_, co_await extents_behind(nodes_, manifest_, log_->base));
+  std::vector<ByteVector> blocks(log_->blocks.size());
+  BoundedTasks reads(loop_, kIndexBlocksAtOnce);
+  for (std::size_t i = 0; i < blocks.size(); ++i) co_await reads.start(read_block(log_->blocks[i], blocks[i]));
+  CO_RETURN_IF_ERROR(co_await reads.join());
   LogIndex index(*log_, manifest_.size);
-  for (const IndexBlock& block : log_->blocks) {
-    CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await read_block(block));
-    CO_RETURN_IF_ERROR(index.add_block(bytes));
-  }
+  for (const ByteVector& block : blocks) CO_RETURN_IF_ERROR(index.add_block(block));
   CO_RETURN_IF_ERROR(index.add(log_->recent));
   index_.emplace(std::move(index));
   co_return Status();

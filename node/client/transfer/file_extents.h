@@ -26,7 +26,7 @@ class FileExtents {
   // The references must outlive it.
   FileExtents(Loop& loop, ChunkReader& chunks, chunker::NodeSource& nodes, const chunker::Manifest& manifest,
               std::optional<WriteLog> log)
-      : chunks_(chunks), nodes_(nodes), manifest_(manifest), log_(std::move(log)), loading_(loop, 1) {}
+      : loop_(loop), chunks_(chunks), nodes_(nodes), manifest_(manifest), log_(std::move(log)), loading_(loop, 1) {}
 
   // Consecutive parts from `begin` on: at least one, and at most `max`. What was never written is a hole, also behind
   // the end of the file. Patches are not considered. Several calls may be at work at once.
@@ -36,8 +36,9 @@ class FileExtents {
 
  private:
   Task<Status> load_index();
-  Task<Result<ByteVector>> read_block(IndexBlock block);
+  Task<Status> read_block(IndexBlock block, ByteVector& bytes);
 
+  Loop& loop_;
   ChunkReader& chunks_;
   chunker::NodeSource& nodes_;
   const chunker::Manifest& manifest_;

@@ -31,11 +31,16 @@ class FileReader {
   Task<Result<std::uint64_t>> seek(std::uint64_t offset, bool hole);
   // The same without the patches. The size of the file if there is none.
   Task<Result<std::uint64_t>> seek_extent(std::uint64_t offset, bool hole);
-  Task<Status> fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes into);
+  // `into` has the bytes of the file from `offset` on. The parts of a run are close to each other in one chunk.
+  Task<Status> fill(std::vector<FilePart> parts, std::uint64_t offset, MutableBytes into);
+  Task<Status> fill_run(std::span<const FilePart> run, std::uint64_t offset, MutableBytes into);
+  Task<void> note_detours(std::size_t count);
 
   Env& env_;
-  const OpenedFile file_;
+  MetadataClient& files_;
+  OpenedFile file_;  // without the patches
   Result<Patches> patches_;
+  std::size_t detours_ = 0;  // requests for logged bytes between others
   ChunkReader chunks_;
   CachedNodes nodes_;
   std::optional<FileExtents> extents_;  // of a file in chunks

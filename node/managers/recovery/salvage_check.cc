@@ -1,6 +1,10 @@
 #include "node/managers/recovery/salvage_check.h"
 
+#include <ranges>
+
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/trash.h"
+#include "node/server/namespace/tree_types.h"
 
 namespace vnetfs::node {
 
@@ -22,6 +26,8 @@ std::optional<std::pair<Inode, Id>> file_in(const dht::Record& record) {
   if (!entry.ok() || !entry->inode) return std::nullopt;
   return std::pair(std::move(*entry->inode), place);
 }
+
+dht::Key content_beside(const Id& inode) { return key_of(inode, RecordKind::content, inode.bytes); }
 
 Status unless_stale(Status status) { return status.is(Code::stale) ? Status() : status; }
 
@@ -47,14 +53,28 @@ Task<Status> SalvageCheck::run(dht::RecordView view, bool orphans) {
     const Status given_up = co_await give_up_content(unpacked(*owner));
     CO_RETURN_IF_ERROR(unless_stale(given_up));
   }
+  for (const auto& each : edited_) {
+    const Edited& file = each.second;
+    if (file.awaited.empty() || awaited_.contains(content_beside(each.first))) continue;
+    CO_ASSIGN_OR_RETURN(const auto owner, co_await dht::read_record(view, file.key));
+    const Status given_up = co_await give_up_edits(unpacked(*owner), file.awaited);
+    CO_RETURN_IF_ERROR(unless_stale(given_up));
+  }
   co_return Status();
 }
 
 Task<Status> SalvageCheck::take(dht::Record record) {
   const Id partition_key = record.key.partition_key;
-  if (const auto file = file_in(record); file && file->first.has_content_record())
-    awaited_.emplace(key_of(file->second, RecordKind::content, file->first.id.bytes),
-                     Owner{record.key, file->first.etag});
+  if (const auto number = edit_number_in(record.key)) co_return co_await take_edit(std::move(record), *number);
+  if (const auto file = file_in(record); file && file->first.has_content_record()) {
+    const Inode& inode = file->first;
+    awaited_.emplace(key_of(file->second, RecordKind::content, inode.id.bytes),
+                     Owner{record.key, inode.content_record_etag()});
+    if (inode.edits) {
+      const auto numbers = std::views::iota(inode.edits->first, inode.edits->end);
+      edited_[inode.id] = Edited{record.key, {numbers.begin(), numbers.end()}};
+    }
+  }
   std::optional<Id> directory;
   if (name_in(record.key, RecordKind::entry) && orphans_) directory = partition_key;
   if (record.key == key_of(partition_key, RecordKind::header) && !file_in(record)) directory = partition_key;
@@ -78,6 +98,33 @@ Task<Status> SalvageCheck::take(dht::Record record) {
   co_return Status();
 }
 
+// An edit is of no use without its inode and the content record.
+Task<Status> SalvageCheck::take_edit(dht::Record record, std::uint64_t number) {
+  const auto file = edited_.find(record.key.partition_key);
+  const bool named = file != edited_.end() && file->second.awaited.erase(number) > 0;
+  if (named && !awaited_.contains(content_beside(file->first))) co_return Status();
+  BatchPlan plan;
+  plan.erase(std::move(record.key));
+  co_return co_await directories_.commit(std::move(plan));
+}
+
+// Empty edits take their places, also if the file is being changed. It keeps its other changes, and its size.
+Task<Status> SalvageCheck::give_up_edits(dht::Record owner, const std::set<std::uint64_t>& lost) {
+  Inode inode = file_in(owner)->first;
+  BatchPlan fill, renew;
+  fill.require_exists(owner.key);
+  for (const std::uint64_t number : lost)
+    fill.write(edit_key(inode.id, number), encode_record(EditRecord{.patches = Patches().encode()}));
+  losses_.note(fill, inode.id, {dht::Loss::Kind::outdated, owner.key});
+  CO_RETURN_IF_ERROR(co_await directories_.commit(std::move(fill)));
+  ++counts_.lost_files;
+  inode.etag = chunker::etag_of_inline(owner.value);
+  inode.version = next_version(inode.version, env_.clock().wall_now().time_since_epoch().count());
+  renew.require_version(owner.key, owner.version);
+  renew.write(owner.key, encode_record(inode));
+  co_return co_await directories_.commit(std::move(renew));
+}
+
 Task<Status> SalvageCheck::note_missing_names(dht::Key part) {
   for (const dht::Loss& lost : ranges_) {
     if (!may_have_held(lost.range, part.partition_key, RecordKind::entry)) continue;
@@ -99,6 +146,7 @@ Task<Status> SalvageCheck::give_up_content(dht::Record owner) {
   plan.erase(owner.key);
   if (stays) {
     inode.patched = false;
+    inode.edits.reset();
     inode.size = inode.manifest->size;
     inode.etag = inode.manifest->file_etag();
     inode.holes = 0;

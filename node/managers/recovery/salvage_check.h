@@ -25,7 +25,13 @@ class SalvageCheck {
     dht::Key key;  // of the record with the inode
     chunker::Etag etag{};
   };
+  struct Edited {
+    dht::Key key;                     // of the inode
+    std::set<std::uint64_t> awaited;  // the numbers of the edit records that have not come yet
+  };
   Task<Status> take(dht::Record record);
+  Task<Status> take_edit(dht::Record record, std::uint64_t number);
+  Task<Status> give_up_edits(dht::Record owner, const std::set<std::uint64_t>& lost);
   Task<Status> note_missing_names(dht::Key part);
   Task<Status> give_up_content(dht::Record owner);
   Task<Status> adopt_content(dht::Record content);
@@ -39,6 +45,7 @@ class SalvageCheck {
   std::map<Id, Part> parts_;                // that accept entries, by partition key
   std::set<Id> placed_;                     // partition keys whose directory was checked
   std::multimap<dht::Key, Owner> awaited_;  // by the keys of the content records that have not come yet
+  std::map<Id, Edited> edited_;             // by inode id
 };
 
 }  // namespace vnetfs::node

@@ -31,7 +31,7 @@ struct EditRequest {
 };
 
 inline constexpr std::size_t kEditRangesMax = 4096;
-// A member stores these under a series of uploads, which spares it visiting the other chunks of the file.
+// A member stores these as edit records.
 inline constexpr std::size_t kDirectBytesMax = 512 * kKiB;
 // The maximum number of extents that one change may write: 4 TiB in chunks of the default size.
 inline constexpr std::uint64_t kEditExtentsMax = std::uint64_t(1) << 20;

@@ -4,6 +4,7 @@
 #include "net/messages/file_system.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/listing.h"
+#include "node/model/schema/edit_records.h"
 
 namespace vnetfs::net {
 
@@ -14,15 +15,18 @@ struct LookUpFileRequest {
   bool content = false;     // include the content of a small file, or tokens for the chunks of a larger one
   bool handle = true;       // include a handle
   std::optional<Id> lease;  // the hold of the client's own write lease on the file, which is not recalled
-  VORTEX_FIELDS(path, follow, content, handle, kExtensions, lease)
+  std::optional<node::KnownContent> known;  // with `content` and `handle`: the changes since then suffice
+  bool scattered = false;  // with `handle`: reading around the file's write log has cost as much as a compaction
+  VORTEX_FIELDS(path, follow, content, handle, kExtensions, lease, known, scattered)
 };
 struct LookUpFileResponse {
   node::Inode inode;
-  std::optional<ByteVector> content;
+  std::optional<ByteVector> content;  // what exceeds kPatchesMax is sent as the payload instead
   // Can take the place of the path in later requests of this access key (node/model/access/file_handle.h).
   std::string handle;
-  ChunkTokens tokens;  // for the chunks that the manifest in the inode names
-  VORTEX_FIELDS(inode, content, handle, tokens)
+  ChunkTokens tokens;        // for the chunks that the manifest in the inode names
+  bool since_known = false;  // `content` has only the patches since the known content, and there are no tokens
+  VORTEX_FIELDS(inode, content, handle, tokens, kExtensions, since_known)
 };
 
 // Looks for the current version of an S3 object in all its places (node/model/schema/object_places.h).
@@ -37,7 +41,7 @@ constexpr ObjectState max_enum_value(ObjectState) { return ObjectState::no_bucke
 struct FindObjectResponse {
   ObjectState state = ObjectState::at_path;
   ByteVector entry;  // an encoded Entry with the inode of the file or the delete marker; empty if there is none
-  std::optional<ByteVector> content;
+  std::optional<ByteVector> content;  // as in LookUpFileResponse
   ChunkTokens tokens;
   VORTEX_FIELDS(state, entry, content, tokens)
 };

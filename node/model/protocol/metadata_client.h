@@ -54,6 +54,8 @@ class ChunkLocator {
   virtual Task<Result<OpenedFile>> open_again(std::string path, ChunkId, Duration timeout) {
     return open(std::move(path), timeout);
   }
+  // Has the file's write log compacted, since reading around it has cost as much. Does not wait for that.
+  virtual Task<Status> report_scattered(std::string, Duration) { co_return Status(); }
   // One result for each chunk; nothing for a chunk without a record.
   virtual Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
                                                                             Duration timeout) = 0;

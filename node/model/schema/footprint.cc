@@ -88,6 +88,7 @@ Footprint footprint_of(const Inode& file) {
   if (file.manifest) bytes += file.manifest->records.size() * chunker::kRecordSize + file.uploads.size() * Id::kSize;
   // The inode does not tell the size of its patches.
   if (file.uses_content_record()) bytes += std::min<std::uint64_t>(file.size, kPatchesMax);
+  if (file.edits) bytes += file.edits->bytes + (file.edits->end - file.edits->first) * 2 * Id::kSize;
   return {file.tenant, bytes};
 }
 

@@ -58,6 +58,14 @@ struct Attributes {
 // When an inode would refer to more uploads than this, all its chunks are referenced anew under a single one.
 inline constexpr std::size_t kUploadsMax = 64;
 
+// The edit records of a file (edit_records.h), which has an inode record of its own. There is at least one.
+struct EditRecords {
+  std::uint64_t first = 0, end = 0;  // their numbers, without `end`
+  std::uint64_t bytes = 0, ranges = 0;
+  chunker::Etag base{};  // the ETag in the content record
+  VORTEX_FIELDS(first, end, bytes, ranges, base)
+};
+
 struct Inode {
   static constexpr std::uint8_t kFormat = 4;
   Id id;  // random, never reused
@@ -81,15 +89,17 @@ struct Inode {
   // The settings in the header of a directory, if it has any.
   std::optional<DirectorySettings> settings;
   std::optional<std::uint64_t> salt;
-  TenantTag tenant;       // that has written it last
-  bool borrowed = false;  // the references of its upload are not its own, since that is a shared one
+  TenantTag tenant;                  // that has written it last
+  bool borrowed = false;             // the references of its upload are not its own, since that is a shared one
+  std::optional<EditRecords> edits;  // only if it is `patched`
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
+  const chunker::Etag& content_record_etag() const { return edits ? edits->base : etag; }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt, tenant, borrowed)
+                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt, tenant, borrowed, edits)
 };
 
 // Empty ones if the inode has none.

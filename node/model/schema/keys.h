@@ -43,6 +43,7 @@ enum class RecordKind : std::uint8_t {
   upload = 0x90,     // + upload id
   release = 0x98,    // + release id
   content = 0xa0,    // + inode id
+  edit = 0xa1,       // + number; the partition key is the inode id
   chunk = 0xb0,      // the partition key is the chunk id
   reference = 0xb1,  // + upload id; the partition key is the chunk id
 

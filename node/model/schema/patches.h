@@ -1,5 +1,5 @@
-// Small changes of a file in chunks. They are kept in the file's content record, beside the inode, until there are
-// enough of them for a chunk, and apply on top of the manifest. Without them, each change would cost a chunk.
+// Small changes of a file in chunks, which apply on top of its manifest. Without them, each change would cost a chunk.
+// They are in edit records (edit_records.h); copies and versions of a file have them in the content record.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,7 @@
 
 namespace vnetfs::node {
 
-// The maximum size of all patches of a file, encoded. It limits what a change has to write, since the record is written
-// as a whole, and what a reader has to fetch with the inode.
+// The maximum size of the content record of a file in chunks.
 inline constexpr std::size_t kPatchesMax = 160 * kKiB;
 
 class Patches {

@@ -57,7 +57,8 @@ struct Release {
   std::vector<Id> uploads;
   chunker::Manifest manifest;
   std::optional<chunker::Manifest> kept;
-  VORTEX_FIELDS(at, inode, uploads, manifest, kept)
+  std::uint64_t first_edit = 0, end_edit = 0;  // the numbers of edit records to erase, without `end_edit`
+  VORTEX_FIELDS(at, inode, uploads, manifest, kept, kExtensions, first_edit, end_edit)
 };
 
 }  // namespace vnetfs::node

@@ -77,6 +77,7 @@ void Caller::hide_content(const Path& path, Inode& inode) const {
   inode.manifest.reset();
   inode.etag = chunker::Etag();
   inode.uploads.clear();
+  inode.edits.reset();
   inode.attributes.object.reset();
   std::erase_if(inode.attributes.xattrs, describes_content);
 }

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/journal_record.h"
-#include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/trash.h"
 #include "node/model/schema/upload_series.h"
@@ -97,6 +97,8 @@ void ConsistencyCheck::take(const dht::Record& record) {
   } else if (auto inode = name_in(record.key, RecordKind::content)) {
     SmallContent content;
     if (read(record, content)) contents_[{partition_key, id_in(*inode)}] = std::move(content);
+  } else if (const auto number = edit_number_in(record.key)) {
+    if (Patches patches; apply_edit_record(record.value, patches).ok()) edits_.emplace(partition_key, *number);
   } else if (auto upload_id = name_in(record.key, RecordKind::upload)) {
     Upload upload;
     if (read(record, upload)) uploads_[id_in(*upload_id)] = std::move(upload);
@@ -108,6 +110,8 @@ void ConsistencyCheck::take(const dht::Record& record) {
     if (!read(record, release)) return;
     ++report_.pending_cleanups;
     releasing_.insert(release.uploads.begin(), release.uploads.end());
+    for (std::uint64_t edit = release.first_edit; edit < release.end_edit; ++edit)
+      released_edits_.emplace(release.inode, edit);
   } else if (auto session = session_in(record.key.name)) {
     sessions_.insert(*session);
   } else if (name_in(record.key, RecordKind::open_file)) {
@@ -233,14 +237,28 @@ void ConsistencyCheck::check_files() {
       continue;
     }
     const ByteVector& bytes = content->second.bytes;
-    const bool matches = file.inode.patched
-                             ? valid_patches(bytes, file.inode) && content->second.etag == file.inode.etag
-                             : bytes.size() == file.inode.size && chunker::etag_of_inline(bytes) == file.inode.etag;
+    const bool matches =
+        file.inode.patched
+            ? valid_patches(bytes, file.inode) && content->second.etag == file.inode.content_record_etag()
+            : bytes.size() == file.inode.size && chunker::etag_of_inline(bytes) == file.inode.etag;
     if (!matches) report_.defect(which + " has content that does not match its size or ETag");
     contents_.erase(content);
   }
   for (const auto& [key, content] : contents_)
     report_.defect("the content of file " + key.second.short_hex() + " still exists, but the file does not");
+}
+
+void ConsistencyCheck::check_edits() {
+  for (const auto& [id, file] : files_) {
+    const EditRecords named = file.inode.edits.value_or(EditRecords());
+    std::uint64_t number = named.first;
+    while (number < named.end && !released_edits_.contains({id, number}) && edits_.erase({id, number}) > 0) ++number;
+    if (number < named.end)
+      report_.defect("file " + id.short_hex() + " has an edit record that is missing or cannot be read");
+  }
+  for (const auto& edit : edits_)
+    if (!released_edits_.contains(edit))
+      report_.defect("an edit record of file " + edit.first.short_hex() + " still exists, but is not in use");
 }
 
 void ConsistencyCheck::take_trash(const dht::Record& record) {
@@ -394,6 +412,7 @@ Task<Result<ConsistencyReport>> ConsistencyCheck::run(RecordSource& source) {
   check_directories();
   check_trash();
   check_files();
+  check_edits();
   CO_RETURN_IF_ERROR(co_await check_chunks());
   check_references();
   check_sessions();

@@ -77,6 +77,7 @@ class ConsistencyCheck {
   void check_entries();
   void check_directories();
   void check_files();
+  void check_edits();
   Task<Status> check_chunks();
   void check_references();
   void check_sessions();
@@ -105,9 +106,10 @@ class ConsistencyCheck {
   std::set<std::pair<Id, Id>> lock_holds_;              // inode id, hold id
   std::map<Id, WriteLease> write_leases_;               // by inode id
   std::set<Id> exclusive_leases_;
-  std::set<Id> with_snapshots_;                // directories
-  std::vector<Named> trash_;                   // with paths as names
-  std::map<Id, std::uint64_t> trashed_names_;  // by inode id
+  std::set<std::pair<Id, std::uint64_t>> edits_, released_edits_;  // inode id, number
+  std::set<Id> with_snapshots_;                                    // directories
+  std::vector<Named> trash_;                                       // with paths as names
+  std::map<Id, std::uint64_t> trashed_names_;                      // by inode id
 };
 
 }  // namespace vnetfs::node

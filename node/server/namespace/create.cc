@@ -4,9 +4,9 @@
 #include "dht/partition/key_space.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/object_places.h"
-#include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/upload_series.h"
@@ -43,13 +43,13 @@ Status check_content(const NewContent& content) {
   if (content.manifest) {
     RETURN_IF_ERROR(chunker::validate(*content.manifest));
     const bool matches = content.manifest->size == content.size && content.manifest->file_etag() == content.etag;
-    if ((content.patches.empty() && !matches) || !content.small.empty())
+    if ((content.patches.empty() && !content.edits && !matches) || !content.small.empty())
       return Error(Code::invalid_argument, "the manifest does not match the content");
     if (content.patches.size() > kPatchesMax) return Code::too_large;
     return Status();
   }
   if (content.small.size() > kInlineMax) return Code::too_large;
-  if (content.small.size() != content.size || content.upload || content.keeps_uploads)
+  if (content.small.size() != content.size || content.upload || content.keeps_uploads || content.edits)
     return Error(Code::invalid_argument, "the size does not match the content");
   return Status();
 }
@@ -58,9 +58,12 @@ void fill(Inode& inode, const NewContent& content) {
   inode.size = content.size;
   inode.etag = content.etag;
   inode.manifest = content.manifest;
-  inode.patched = !content.patches.empty();
+  inode.patched = !content.patches.empty() || content.edits;
+  inode.edits = content.edits;
   const std::uint64_t in_chunks = content.manifest ? content.manifest->size - content.manifest->holes : 0;
-  inode.holes = content.size - std::min(content.size, in_chunks + content.small.size() + content.patches.size());
+  std::uint64_t in_records = content.small.size() + content.patches.size();
+  if (content.edits) in_records += content.edits->bytes;
+  inode.holes = content.size - std::min(content.size, in_chunks + in_records);
   if (content.keeps_uploads) return;
   inode.uploads.clear();
   inode.borrowed = false;
@@ -108,6 +111,24 @@ Status update_description(Inode& file, const chunker::Etag& before, bool copied,
 void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& inode, const NewContent& content) {
   if (!inode.has_content_record()) return;
   plan.write_content(partition_key, inode, content.manifest ? content.patches : content.small);
+}
+
+// False if the file was compacted or folded since the content was made. Neither changes its version.
+bool builds_on(const NewContent& content, const Inode& file) {
+  if (content.replaces && (!file.manifest || file.manifest->etag != *content.replaces)) return false;
+  if (!content.edits) return true;
+  const std::uint64_t first_new = content.edits->end - content.new_edits.size();
+  if (!file.edits) return content.edits->first == first_new;
+  return file.edits->first <= content.edits->first && file.edits->end == first_new;
+}
+
+// The content record follows the inode, which gets a record of its own with its first edit.
+Task<Status> plan_edits(TreeTransaction& tx, NamespacePlan& plan, const LoadedInode& before, const Inode& inode,
+                        const NewContent& content) {
+  std::uint64_t number = content.edits->end - content.new_edits.size();
+  for (const ByteVector& record : content.new_edits) plan.write(edit_key(inode.id, number++), record);
+  if (!before.inode.patched) plan.write_content(inode.id, inode, Patches().encode());
+  return plan_content_move(tx, plan, before.inode, before.key.partition_key, inode.id);
 }
 
 // Adds that the copied file is unchanged. `stale` when it is not.
@@ -171,8 +192,12 @@ Task<Result<PlannedChange*>> plan_in_place(TreeTransaction& tx, NamespacePlan& p
   if (!content.same) CO_RETURN_IF_ERROR(co_await keep_version(tx, plan, put.change, file));
   std::optional<chunker::Manifest> kept;
   if (content.keeps_uploads) kept = content.manifest;
-  plan.release_content(tx.tree(), before.key.partition_key, before.inode, kept);
-  write_content(plan, before.key.partition_key, inode, content);
+  if (content.new_edits.empty()) {
+    plan.release_content(tx.tree(), before.key.partition_key, before.inode, kept, inode.edits);
+    write_content(plan, before.key.partition_key, inode, content);
+  } else {
+    CO_RETURN_IF_ERROR(co_await plan_edits(tx, plan, before, inode, content));
+  }
   co_return &plan.update(content.same ? Action::internal : Action::write, put.at, slot, std::move(before), inode);
 }
 
@@ -202,7 +227,8 @@ Task<Result<PlannedChange*>> plan_replacement(TreeTransaction& tx, NamespacePlan
 Id id_of_new_file(Tree& tree, const EntryLocation& location, const PutRequest& put) {
   const Id id = tree.env().random().id();
   // Other small files are hardly ever changed in place, and the search would slow down storing them.
-  return put.change.lease || put.content.manifest ? tree.id_near(location, FileType::regular, id) : id;
+  const bool edited = put.change.lease || put.change.in_place || put.content.manifest;
+  return edited ? tree.id_near(location, FileType::regular, id) : id;
 }
 
 // Whether the caller's key holds an exclusive advisory lock on the file. A new file would not be locked.
@@ -222,7 +248,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const PutRequest& put, Slot slot)
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   if (!content.same) CO_RETURN_IF_ERROR(apply_lease(tx.tree().options().leases, *loaded, change));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
-  if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
+  if (!builds_on(content, loaded->inode))
     co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
   Inode inode = loaded->inode;
   bool in_place = put.is_in_place();

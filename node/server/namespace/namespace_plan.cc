@@ -62,7 +62,9 @@ PlannedChange& NamespacePlan::add_directory(Action action, const ChangeTarget& b
 PlannedChange& NamespacePlan::update(Action action, const ChangeTarget& by, const Slot& slot, LoadedInode before,
                                      Inode after) {
   unchanged(slot);
-  if (slot.entry.kind == EntryKind::inode) {
+  if (slot.entry.kind == EntryKind::inode && after.edits) {
+    separate_inode(&slot.location, after);
+  } else if (slot.entry.kind == EntryKind::inode) {
     write_entry(slot.location, entry_with(after));
   } else {
     require_version(before.key, before.version);
@@ -241,6 +243,7 @@ void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
 
 void NamespacePlan::write_entry(const EntryLocation& location, Entry entry) {
   if (entry.inode) entry.inode->tenant = tenant(entry.inode->tenant);
+  CHECK_MSG(!entry.inode || !entry.inode->edits, "edit records are beside an inode record");
   if (entry.kind == EntryKind::linked) entry.tenant = tenant(entry.tenant);
   BatchPlan::write(location.key(), encode_record(entry));
   if (entry.kind == EntryKind::linked) write(link_key(entry.id, location.directory, location.name), ByteVector());
@@ -269,7 +272,7 @@ void NamespacePlan::write_content(const Id& partition_key, const Inode& inode, c
   value.reserve(sizeof(SmallContent) + bytes.size());
   value.push_back(SmallContent::kFormat);
   Encoder encoder(value);
-  encoder(inode.etag, bytes);
+  encoder(inode.content_record_etag(), bytes);
   write(key_of(partition_key, RecordKind::content, inode.id.bytes), std::move(value));
 }
 
@@ -339,14 +342,21 @@ PlannedChange& NamespacePlan::remove_directory(Action action, const ChangeTarget
 }
 
 void NamespacePlan::release_content(Tree& tree, const Id& partition_key, const Inode& inode,
-                                    const std::optional<chunker::Manifest>& kept) {
+                                    const std::optional<chunker::Manifest>& kept,
+                                    const std::optional<EditRecords>& kept_edits) {
   if (inode.has_content_record()) erase(key_of(partition_key, RecordKind::content, inode.id.bytes));
-  if (!inode.manifest || inode.borrowed || kept == inode.manifest) return;
+  const bool keeps_chunks = !inode.manifest || inode.borrowed || kept == inode.manifest;
+  if (keeps_chunks && !inode.edits) return;
   const std::optional<ChunkId> chunk = only_chunk_of(*inode.manifest);
   const bool has_one_reference = chunk && !kept && inode.uploads.size() == 1 && !in_series(inode.uploads.front());
-  if (has_one_reference && tree.partition_keys().are_near(*chunk, partition_key))
+  if (has_one_reference && !inode.edits && tree.partition_keys().are_near(*chunk, partition_key))
     return erase(reference_key(*chunk, inode.uploads.front()));
-  const Release release{tree.wall_now(), inode.id, inode.uploads, *inode.manifest, kept};
+  Release release{tree.wall_now(), inode.id, inode.uploads, *inode.manifest, keeps_chunks ? inode.manifest : kept};
+  if (inode.edits) {
+    release.first_edit = inode.edits->first;
+    release.end_edit = kept_edits ? kept_edits->first : inode.edits->end;
+    CHECK(release.first_edit <= release.end_edit && release.end_edit <= inode.edits->end);
+  }
   dht::Key key = key_of(partition_key, RecordKind::release, tree.env().random().id().bytes);
   releases_.push_back(key);
   write(std::move(key), encode_record(release));

@@ -121,8 +121,10 @@ class NamespacePlan : public BatchPlan {
   void steps(const EntryLocation& location, const std::vector<ChangeStep>& all, const Inode& result, FileTime now);
   // Releases the inode's content: removes a small file's content record, or writes a release record for its chunks,
   // except those that `kept` contains. The reference to a single chunk in the same partition is removed at once.
+  // The release record also names the edit records, except for `kept_edits`.
   void release_content(Tree& tree, const Id& partition_key, const Inode& inode,
-                       const std::optional<chunker::Manifest>& kept = std::nullopt);
+                       const std::optional<chunker::Manifest>& kept = std::nullopt,
+                       const std::optional<EditRecords>& kept_edits = std::nullopt);
 
   // The release records that the plan writes.
   const std::vector<dht::Key>& releases() const { return releases_; }

@@ -42,6 +42,10 @@ struct NewContent {
   std::optional<chunker::Manifest> manifest;
   // Small changes on top of the manifest, encoded. The size and the ETag are then not those of the manifest.
   ByteVector patches;
+  // All edit records that the file is to have, and the last ones, encoded, if they are new. With new ones, the content
+  // record stays as it is.
+  std::optional<EditRecords> edits;
+  std::vector<ByteVector> new_edits;
   std::optional<UploadKey> upload;
   // In place of the upload: adds the records of the chunks to the plan, with references of this file.
   std::function<Task<Status>(TreeTransaction&, NamespacePlan&, Inode&)> plan_chunks;

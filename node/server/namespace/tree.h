@@ -78,7 +78,7 @@ class Tree {
                              std::optional<Id> file = std::nullopt, std::optional<LeaseReader> reader = std::nullopt);
   Task<Result<Inode>> directory(Id id, Duration timeout, std::optional<LeaseReader> reader = std::nullopt);
   Task<Result<Id>> parent(Id directory, Duration timeout);
-  // A small file, or the patches of a file in chunks. `stale` for a file without a content record.
+  // The content record of a file, without its edit records. `stale` for a file that has none.
   Task<Result<SmallFile>> read_small(Id directory, std::string name, Duration timeout,
                                      std::optional<Slot> known = std::nullopt, std::optional<Id> file = std::nullopt,
                                      std::optional<LeaseReader> reader = std::nullopt);
@@ -132,7 +132,8 @@ class Tree {
     std::function<void(const dht::Key&)> released;
     // Returns an open upload that refers to all chunks of the file. `stale` if that has changed.
     std::function<Task<Result<UploadKey>>(ChangeTarget, Inode, Duration)> refer;
-    std::function<void(const UploadKey&)> committed;  // such an upload
+    std::function<void(const UploadKey&)> committed;                // such an upload
+    std::function<void(const ChangeTarget&, const Id& file)> fold;  // begins to fold its edits
     IsClass has_disks, has_tier;
   } contents;
   // Awaited before a directory gets a quota: has clients store the files that they have closed. May be empty.

@@ -246,7 +246,7 @@ Task<Result<ByteVector>> TreeTransaction::content_of(Id partition_key, Inode ino
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, left()));
   if (!record) co_return Error(Code::stale, "the content was replaced meanwhile");
   CO_ASSIGN_OR_RETURN(SmallContent content, decode_record<SmallContent>(record->value));
-  if (content.etag != inode.etag) co_return Error(Code::stale, "the content was replaced meanwhile");
+  if (content.etag != inode.content_record_etag()) co_return Error(Code::stale, "the content was replaced meanwhile");
   const std::optional<WriteLog> log = inode.patched ? Patches::log_in(content.bytes) : std::nullopt;
   if (log && log->manifest != inode.manifest->etag) co_return Error(Code::stale, "the file was compacted meanwhile");
   co_return std::move(content.bytes);

@@ -1,6 +1,7 @@
 #include "node/server/namespace/version_keeper.h"
 
 #include "node/model/schema/announced_label.h"
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/journal_record.h"
 #include "node/model/schema/session.h"
 #include "node/server/namespace/trash_changes.h"
@@ -31,8 +32,22 @@ Task<Result<ChangeTarget>> with_present_path(TreeTransaction& tx, ChangeTarget a
   co_return at;
 }
 
+// The content record for a copy of the file, with its edits. `busy` if these must be folded first.
+Task<Result<ByteVector>> content_for_copy(TreeTransaction& tx, const ChangeTarget& at, const LoadedInode& from) {
+  const Inode& file = from.inode;
+  if (!file.has_content_record()) co_return ByteVector();
+  if (!file.edits || file.edits->bytes <= kEditsFoldedSoon.bytes) {
+    CO_ASSIGN_OR_RETURN(ByteVector content, co_await tx.content_of(from.key.partition_key, file));
+    CO_RETURN_IF_ERROR(co_await add_edits(tx.records(), file, content, tx.left()));
+    if (content.size() <= kPatchesMax) co_return content;
+  }
+  if (tx.tree().contents.fold) tx.tree().contents.fold(at, file.id);
+  co_return Error(Code::busy, "the file is being kept as a version; try again");
+}
+
 // Makes `copy`, which has the content of another file, a new file with references of its own.
 Task<Status> plan_own_references(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, Inode& copy) {
+  copy.edits.reset();
   const auto original = std::pair(copy.id, copy.manifest ? copy.manifest->etag : chunker::Etag());
   if (copy.manifest && !tx.referred.contains(original)) {
     if (!tx.tree().contents.refer) co_return Error(Code::busy, "the node is stopping");
@@ -54,14 +69,6 @@ Task<Status> plan_own_references(TreeTransaction& tx, NamespacePlan& plan, const
   co_return Code::stale;
 }
 
-Task<Status> plan_content_copy(TreeTransaction& tx, NamespacePlan& plan, const LoadedInode& from, const Inode& copy,
-                               Id to) {
-  if (!copy.has_content_record()) co_return Status();
-  CO_ASSIGN_OR_RETURN(const ByteVector content, co_await tx.content_of(from.key.partition_key, from.inode));
-  plan.write_content(to, copy, content);
-  co_return Status();
-}
-
 // The only name of a file that has lost the one in its handle.
 Task<Result<ChangeTarget>> present_name_of(TreeTransaction& tx, const ChangeTarget& at, Id file) {
   const dht::ScanLimits one{.records = 1};
@@ -81,9 +88,10 @@ Task<Status> detach_from_version(TreeTransaction& tx, NamespacePlan& plan, const
   const std::optional<Id> no_session;
   CO_ASSIGN_OR_RETURN(const bool open, co_await plan_open(tx, plan, file.after.id, true, no_session));
   if (!open) co_return Error(Code::expired, "the file was replaced or removed");
+  CO_ASSIGN_OR_RETURN(const ByteVector content, co_await content_for_copy(tx, version, file.before));
   Inode copy = file.before.inode;
   CO_RETURN_IF_ERROR(co_await plan_own_references(tx, plan, version, copy));
-  CO_RETURN_IF_ERROR(co_await plan_content_copy(tx, plan, file.before, copy, slot.location.partition_key));
+  if (copy.has_content_record()) plan.write_content(slot.location.partition_key, copy, content);
   --file.after.links;
   plan.decide(file.after.id, Fate::kept);
   plan.in_part(slot.location);
@@ -211,12 +219,14 @@ Task<Result<Inode>> VersionKeeper::as_version(Inode file) {
 Task<Status> VersionKeeper::keep_copy(const LoadedInode& loaded) {
   CO_ASSIGN_OR_RETURN(const bool kept, co_await is_to_be_kept(loaded.inode));
   if (!kept) co_return Status();
+  CO_ASSIGN_OR_RETURN(const ByteVector content, co_await content_for_copy(tx_, *at_, loaded));
   CO_ASSIGN_OR_RETURN(Inode copy, co_await as_version(loaded.inode));
   CO_RETURN_IF_ERROR(co_await plan_own_references(tx_, plan_, *at_, copy));
   CO_ASSIGN_OR_RETURN(const EntryLocation place, co_await history_->add(EntryKind::inode, copy));
   plan_.decide(loaded.inode.id, Fate::kept);
   plan_.require_version(loaded.key, loaded.version);
-  co_return co_await plan_content_copy(tx_, plan_, loaded, copy, place.partition_key);
+  if (copy.has_content_record()) plan_.write_content(place.partition_key, copy, content);
+  co_return Status();
 }
 
 Task<Status> VersionKeeper::retire(Action action, const ChangeTarget& by, const Slot& slot, const Tree::Trash& trash) {

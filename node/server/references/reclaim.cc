@@ -1,4 +1,5 @@
 // Completing committed uploads, and reclaiming what aborted uploads, replaced files and removed files leave behind.
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/upload_series.h"
 #include "node/server/references/chunk_records.h"
 #include "node/server/references/stored_record.h"
@@ -144,7 +145,12 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
     if (!gone.ok() && !gone.is(Code::stale)) co_return gone.error();
     if (gone.ok()) CO_RETURN_IF_ERROR(co_await walk.visit_all(std::move(*gone)));
   }
-  CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::nullopt, timeout));
+  dht::Batch last;
+  last.conditions.push_back({.key = key, .version = record->version});
+  last.writes.push_back({.key = std::move(key)});
+  for (std::uint64_t number = release.first_edit; number < release.end_edit; ++number)
+    last.writes.push_back({.key = edit_key(release.inode, number)});
+  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(last), timeout));
   co_return Status();
 }
 

@@ -105,9 +105,4 @@ std::shared_ptr<FileService::FileTask> FileService::consolidate(const Id& direct
   return FileTask::begin(std::move(work), consolidations_, kConsolidationsMax);
 }
 
-void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file, const LoopClient& payer) {
-  if (file.uploads.size() >= options_.uploads_max * 3 / 4)
-    (void)consolidate(directory, std::move(name), file.id, payer);
-}
-
 }  // namespace vnetfs::node

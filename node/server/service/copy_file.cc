@@ -2,11 +2,13 @@
 #include "base/backoff.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/service/file_service.h"
 #include "node/server/service/local_metadata_client.h"
+#include "node/server/service/log_append.h"
 
 namespace vnetfs::node {
 
@@ -24,6 +26,42 @@ Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool ar
     std::erase_if(attributes.xattrs, [](const Xattr& xattr) { return is_acl_name(xattr.name); });
   }
   return attributes;
+}
+
+// Takes the edits that the file has got since it was read. `stale` after other changes, or if it has a write lease
+// again.
+Task<Status> catch_up(Tree& tree, CopiedFile& copied, Inode& inode, ByteVector& content, Duration timeout) {
+  auto now = co_await tree.read_small(copied.directory, copied.name, timeout);
+  if (!now.ok() && !now.is(Code::not_found)) co_return now.error();
+  if (now.ok() && now->inode.id == inode.id && now->inode.version == inode.version) co_return Status();
+  if (!now.ok() || now->inode.id != inode.id || now->inode.manifest != inode.manifest || now->inode.lease)
+    co_return Code::stale;
+  CO_RETURN_IF_ERROR(co_await add_edits(tree.records(), now->inode, now->bytes, timeout));
+  inode = std::move(now->inode);
+  content = std::move(now->bytes);
+  copied.version = inode.version;
+  co_return Status();
+}
+
+// Patches that do not fit the content record of the copy go to its write log. `record`: that of the source, with its
+// edits.
+Task<Status> add_patches_to_copy(FileService& service, CachedNodes& nodes, const OpenedUpload& upload, ByteView record,
+                                 NewContent& content) {
+  CO_ASSIGN_OR_RETURN(Patches patches, Patches::decode(record));
+  // The log goes another way from here on. A compaction of the target must not take it for its own.
+  if (patches.log) patches.log->id = service.env().random().next();
+  content.patches = patches.encode();
+  if (content.patches.size() <= kPatchesMax) co_return Status();
+  if (!service.holders()) co_return Error(Code::unsupported, "this member cannot store chunks");
+  LocalMetadataClient files(service, Caller::root(), true);
+  UploadRun run(service.env(), files, *service.holders(), upload, StoreOptions());
+  LogAppend append(service.env(), nodes, run, *content.manifest, patches);
+  auto logged = co_await append.finish();
+  co_await run.stop();
+  CO_RETURN_IF_ERROR(logged);
+  content.manifest = std::move(logged->manifest);
+  content.patches = std::move(logged->patches);
+  co_return Status();
 }
 
 }  // namespace
@@ -54,6 +92,7 @@ Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& ca
   if (small.ok()) {
     source.inode = std::move(small->inode);
     source.content = std::move(small->bytes);
+    CO_RETURN_IF_ERROR(co_await add_edits_for(caller, tree, source.inode, source.content, timeout));
   } else {
     if (!small.is(Code::stale)) co_return small.error();
     CO_ASSIGN_OR_RETURN(source.inode, co_await tree.lookup(at.directory.id, at.name, timeout));
@@ -101,12 +140,6 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (done) co_return co_await names_.stat(caller, std::move(to), FollowSymlinks::yes, change.timeout);
   }
   CO_ASSIGN_OR_RETURN(CopySource source, co_await read_to_copy(caller, std::move(path), change.timeout));
-  if (source.inode.patched) {
-    // The log goes another way from here on. A compaction of the target must not take it for its own.
-    CO_ASSIGN_OR_RETURN(Patches patches, Patches::decode(source.content));
-    if (patches.log) patches.log->id = env_.random().next();
-    source.content = patches.encode();
-  }
   Attributes attributes = attributes_of_copy(caller, source.inode, archive);
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));
@@ -120,19 +153,32 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
   const TenantTag tenant = upload.tenant ? upload.tenant : source.inode.tenant;
   CO_RETURN_IF_ERROR(co_await adapt_to_file(upload.policy, source.inode, tenant, change.timeout));
   auto manifest = co_await upload_copied(upload, source, change.timeout);
+  Status prepared = manifest.ok() ? Status() : Status(manifest.error());
+  // A file with edits may be changed all the time. So this member commits no others from here on.
+  std::optional<FileMutexes::User> user;
+  Result<Permit> paused = Permit();
+  if (prepared.ok() && source.copied && source.inode.edits) {
+    user.emplace(file_mutexes_, NameInDirectory(source.copied->directory, source.copied->name));
+    paused = co_await user->mutex().acquire(1);
+    prepared = Code::cancelled;
+    if (paused.ok())
+      prepared = co_await catch_up(names_.tree(), *source.copied, source.inode, source.content, change.timeout);
+    attributes = attributes_of_copy(caller, source.inode, archive);
+  }
+  NewContent content;
+  if (prepared.ok()) content = NewContent::in_chunks(std::move(*manifest), upload.upload);
+  if (prepared.ok() && source.inode.patched) {
+    content.size = source.inode.size;
+    content.etag = source.inode.etag;
+    prepared = co_await add_patches_to_copy(*this, edited_nodes_, upload, source.content, content);
+  }
   Result<Inode> copied = Code::internal;
-  if (manifest.ok()) {
-    NewContent content = NewContent::in_chunks(std::move(*manifest), upload.upload);
-    if (source.inode.patched) {
-      content.size = source.inode.size;
-      content.etag = source.inode.etag;
-      content.patches = std::move(source.content);
-    }
+  if (prepared.ok()) {
     content.copied = std::move(source.copied);
     copied = co_await commit_content(caller, std::move(to), std::move(content), std::move(attributes), change);
     if (copied.ok() || copied.is(Code::outcome_unknown)) co_return copied;
   } else {
-    copied = manifest.error();
+    copied = prepared.error();
   }
   (void)(co_await chunks_.abort_upload(upload.upload, change.timeout)).ok();
   co_return copied;

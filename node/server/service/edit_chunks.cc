@@ -3,6 +3,7 @@
 #include <set>
 
 #include "node/client/transfer/file_reader.h"
+#include "node/server/service/extent_queue.h"
 #include "node/server/service/file_edit.h"
 
 namespace vnetfs::node {
@@ -16,53 +17,9 @@ constexpr std::uint64_t kBlock = 1 * kMiB;
 constexpr std::size_t kBlockExtentsMax = 64;
 constexpr std::size_t kBlocksAtOnce = 8;
 
-using Extents = std::vector<chunker::Extent>;
-
-// Divides the extents of the new bytes among the ranges.
-class ExtentQueue {
- public:
-  explicit ExtentQueue(const Extents& extents) : extents_(extents) {}
-
-  Extents take(std::uint64_t length) {
-    Extents taken;
-    while (length > 0) {
-      CHECK(next_ < extents_.size());
-      const chunker::Extent& extent = extents_[next_];
-      const std::uint64_t count = std::min(length, extent.length - used_);
-      taken.push_back(extent.part(used_, count));
-      length -= count;
-      used_ += count;
-      if (used_ < extent.length) break;
-      ++next_;
-      used_ = 0;
-    }
-    return taken;
-  }
-
- private:
-  const Extents& extents_;
-  std::size_t next_ = 0;
-  std::uint64_t used_ = 0;
-};
-
 }  // namespace
 
-std::optional<chunker::Manifest> list_of_chunks(const Extents& extents,
-                                                const std::vector<chunker::ManifestNode>& nodes) {
-  if (extents.size() + nodes.size() > chunker::kRootRecordsMax) return std::nullopt;
-  chunker::ManifestBuilder builder;
-  for (const chunker::Extent& extent : extents) builder.add(extent);
-  for (const chunker::ManifestNode& node : nodes) {
-    chunker::Extent whole{.chunk = node.id,
-                          .length = node.bytes.size(),
-                          .stored_size = static_cast<std::uint32_t>(chunker::kHeaderSize + node.bytes.size())};
-    builder.add(whole);
-  }
-  return builder.finish();
-}
-
-Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Patches patches, bool collected,
-                                                            std::uint64_t size, std::uint64_t end) {
+Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Patches patches, std::uint64_t size) {
   const bool edits = file.inode.manifest.has_value();
   chunker::Manifest base;
   if (edits) base = *file.inode.manifest;
@@ -75,19 +32,18 @@ Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Pat
   UploadRun* run = nullptr;
   Extents written;
   if (!patches.empty()) {
-    Task<Result<UploadRun*>> upload = collected ? uploading_in_series(file.inode, false) : uploading();
+    Task<Result<UploadRun*>> upload = folding_ ? uploading_in_series(file.inode, false) : uploading();
     CO_ASSIGN_OR_RETURN(run, co_await std::move(upload));
     CO_ASSIGN_OR_RETURN(patches, co_await with_whole_blocks(file, std::move(patches)));
     CO_RETURN_IF_ERROR(co_await write_patches(changes, std::move(patches), *run, written));
   }
-  const std::uint64_t size_now = collected ? end : file.inode.size;
-  CO_RETURN_IF_ERROR(co_await resize(changes, size_now));
-  if (!collected) CO_RETURN_IF_ERROR(co_await change_manifest(changes, size));
+  CO_RETURN_IF_ERROR(co_await resize(changes, file.inode.size));
+  if (!folding_) CO_RETURN_IF_ERROR(co_await change_manifest(changes, size));
   std::vector<chunker::ManifestNode> nodes = changes.new_nodes();
   for (const chunker::ManifestNode& node : nodes) service_.edited_nodes_.keep(node.id, node.bytes);
   NewContent content = NewContent::in_chunks(changes.manifest(), request_.upload);
-  if (collected) content.added = list_of_chunks(written, nodes);
-  if (!collected && (run_ || !nodes.empty())) {
+  if (folding_) content.added = list_of_chunks(written, nodes);
+  if (!folding_ && (run_ || !nodes.empty())) {
     CO_ASSIGN_OR_RETURN(run, co_await uploading());
   }
   if (run != nullptr) {

@@ -15,8 +15,8 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kBackoffMax = milliseconds(35);
-// Changes up to this size are collected beside the inode until there are enough for a chunk.
-constexpr std::size_t kPatchMax = 64 * kKiB;
+// Other requests may commit changes up to this size.
+constexpr std::size_t kStepBytesMax = 64 * kKiB;
 // How many small changes are committed together.
 constexpr std::size_t kStepsMax = 64;
 constexpr std::size_t kStepsBytesMax = 512 * kKiB;
@@ -66,7 +66,7 @@ FileService::Edit::Edit(FileService& service, Caller caller, std::string path, E
       change_(std::move(change)),
       deadline_(env_.now() + change_.timeout),
       memory_(service.edit_memory_, caller_.share(), caller_.rights && caller_.rights->administrator()) {
-  const bool little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
+  const bool little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kStepBytesMax;
   const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any() && !change_.lease &&
                       change_.interface == Interface::files;
   // A repeated request may have been executed already.
@@ -101,13 +101,10 @@ Task<Result<Inode>> FileService::Edit::run() {
   while (true) {
     auto stored = co_await attempt();
     release_memory();
-    const Wait waits = std::exchange(waits_, Wait::nothing);
-    if (!stored.ok() && waits != Wait::nothing) {
-      std::shared_ptr<FileTask> running =
-          waits == Wait::compaction ? service_.compact(target_.directory.id, target_.name, file_, caller_.payer())
-                                    : service_.consolidate(target_.directory.id, target_.name, file_, caller_.payer());
-      if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
-      Status done = co_await running->wait(left());
+    const auto awaited = std::exchange(awaited_, std::nullopt);
+    if (!stored.ok() && awaited) {
+      if (!*awaited) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
+      Status done = co_await (*awaited)->wait(left());
       if (!done.ok() && !done.is(Code::not_found)) co_return done.error();
       continue;
     }
@@ -164,22 +161,29 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
   co_return stored;
 }
 
+bool FileService::Edit::fits_edit_records(const Inode& file) const {
+  const bool shrinks = std::max(request_.size.value_or(file.size), request_.size_min) < file.size;
+  return file.manifest && small_max_ > 0 && !request_.bytes.empty() && request_.holes.empty() && !shrinks;
+}
+
 Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
-  if (at.slot && at.slot->entry.inode && at.slot->entry.inode->uses_content_record()) {
-    auto small =
-        co_await tree_.read_small(target_.directory.id, target_.name, left(), std::exchange(at.slot, std::nullopt));
-    if (small.ok()) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};
+  const Id directory = target_.directory.id;
+  CO_ASSIGN_OR_RETURN(small_max_, co_await service_.inline_limits().max(directory, target_.name, left()));
+  if (at.slot && at.slot->entry.inode && at.slot->entry.inode->small()) {
+    auto small = co_await tree_.read_small(directory, target_.name, left(), std::exchange(at.slot, std::nullopt));
+    if (small.ok() && !small->inode.edits) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};
   }
   while (true) {
-    auto inode = co_await tree_.lookup(target_.directory.id, target_.name, left(), std::exchange(at.slot, std::nullopt),
-                                       at.file);
+    auto inode = co_await tree_.lookup(directory, target_.name, left(), std::exchange(at.slot, std::nullopt), at.file);
     if (inode.is(Code::not_found)) co_return std::nullopt;
     if (!inode.ok()) co_return inode.error();
-    if (!inode->uses_content_record()) co_return OpenedFile{.inode = std::move(*inode)};
-    auto small = co_await tree_.read_small(target_.directory.id, target_.name, left(), std::nullopt, at.file);
-    if (small.ok()) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};
-    // It has no content record any more, or was removed: look again.
-    if (!small.is(Code::stale) && !small.is(Code::not_found)) co_return small.error();
+    if (!inode->uses_content_record() || fits_edit_records(*inode)) co_return OpenedFile{.inode = std::move(*inode)};
+    auto small = co_await tree_.read_small(directory, target_.name, left(), std::nullopt, at.file);
+    Status done = small.ok() ? Status() : Status(small.error());
+    if (done.ok()) done = co_await service_.add_edits_for(caller_, tree_, small->inode, small->bytes, left());
+    if (done.ok()) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};
+    // It has no content record any more, or was folded or removed: look again.
+    if (!done.is(Code::stale) && !done.is(Code::not_found)) co_return done.error();
   }
 }
 
@@ -213,7 +217,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   const std::uint64_t version = file->inode.version;
   std::optional<chunker::Etag> replaces;
   if (file->inode.manifest) replaces = file->inode.manifest->etag;
-  file_ = file->inode.id;
+  const Id id = file->inode.id;
   auto content = co_await apply(std::move(*file));
   if (content.is(Code::not_found) || content.is(Code::stale)) {
     // The content was replaced, and its chunks are gone already. If it was not, they are missing.
@@ -231,27 +235,35 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   if (steps_.empty() && request_.modified != 0) attributes.modified = request_.modified;
   kill_point(env_, kill_points::kCommitting);
   auto stored = co_await tree_.put(target_, *content, std::move(attributes), std::move(now));
+  co_return conclude(id, *content, std::move(stored));
+}
+
+FileService::Edit::Attempt FileService::Edit::conclude(const Id& file, const NewContent& content,
+                                                       Result<Inode> stored) {
   // A quota may allow this change, but not the others.
   if ((stored.is(Code::stale) || stored.is(Code::no_space)) && !steps_.empty()) {
     alone_ = true;
-    co_return std::nullopt;
+    return std::nullopt;
   }
   if (stored.is(Code::outcome_unknown)) {
     if (small_) small_->result.emplace(stored.error());
     for (const auto& other : others_) other->result.emplace(stored.error());
   }
+  // Keeping the file as a version may need that.
+  const auto folding = service_.folds_.find(file);
+  if (stored.is(Code::busy) && folding != service_.folds_.end() && folding->second->urgent())
+    awaited_ = folding->second;
   // The file was changed, or its directory was renamed.
   for (const Code again : {Code::precondition_failed, Code::not_found, Code::exists, Code::stale})
-    if (stored.is(again)) co_return std::nullopt;
-  if (!stored.ok()) co_return stored.error();
+    if (stored.is(again)) return std::nullopt;
+  if (!stored.ok()) return stored.error();
   kill_point(env_, kill_points::kCommitted);
-  if (content->upload) service_.follow(*content->upload);
-  service_.consolidate_early(target_.directory.id, target_.name, *stored, caller_.payer());
-  if (logged_) (void)service_.compact(target_.directory.id, target_.name, stored->id, caller_.payer());
+  if (content.upload) service_.follow(*content.upload);
+  FileTask::begin_due(service_, target_.directory.id, target_.name, *stored, content.patches, caller_.payer());
   if (!steps_.empty()) stored = end_steps(*stored);
   // It must not be committed again by another request.
   if (small_) small_->result.emplace(stored);
-  co_return std::move(*stored);
+  return std::move(*stored);
 }
 
 Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
@@ -259,45 +271,44 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   const std::uint64_t size = std::max(request_.size.value_or(old_size), request_.size_min);
   others_.clear();
   steps_.clear();
-  logged_ = false;
   ranges_ = request_.ranges;
-  std::uint64_t end = place_ranges(ranges_, request_.append, size);
+  const std::uint64_t end = place_ranges(ranges_, request_.append, size);
   if (end > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
-  CO_ASSIGN_OR_RETURN(const std::uint32_t small_max,
-                      co_await service_.inline_limits().max(target_.directory.id, target_.name, left()));
   // A file in chunks becomes a small one only when it is truncated.
-  const bool small = end <= small_max && !request_.manifest && (!file.inode.manifest || end < old_size);
+  const bool small = end <= small_max_ && !request_.manifest && (!file.inode.manifest || end < old_size);
   if (small) co_return co_await apply_small(std::move(file), size, end);
+  const bool in_records = fits_edit_records(file.inode);
+  if (in_records && !kEditsMax.reached_by(file.inode)) co_return apply_in_records(std::move(file.inode), end);
+  if (!service_.options_.holders) co_return Error(Code::unsupported, "this member cannot change files in place");
+  if (in_records) {
+    awaited_ = service_.fold(target_.directory.id, target_.name, file.inode.id, caller_.payer());
+    co_return Error(Code::busy, "the file has too many recent changes");
+  }
   Patches patches;
   if (file.inode.patched) {
     CO_ASSIGN_OR_RETURN(patches, Patches::decode(*file.content));
   }
-  const bool collected =
-      !request_.bytes.empty() && file.inode.manifest && small_max > 0 && request_.holes.empty() && size >= old_size;
-  const bool early = collected && service_.options_.holders && env_.buggify("edit: append to the write log");
-  if (collected) {
-    write_into(patches, ranges_, request_.bytes);
-    if (small_ && !alone_) end = take_others(file.inode, patches, end);
-    if (request_.bytes.size() <= kPatchMax && patches.encoded_size() <= kPatchesMax && !early)
-      co_return apply_patches(std::move(file), patches, end);
-  }
-  if (!service_.options_.holders) co_return Error(Code::unsupported, "this member cannot change files in place");
-  if (file.inode.manifest && file.inode.uploads.size() >= service_.options_.uploads_max) {
-    waits_ = Wait::consolidation;
-    co_return Error(Code::busy, "too many uploads refer to the file");
-  }
-  if (patches.has_logged() || early || (collected && begins_log(file.inode, patches)))
-    co_return co_await apply_in_log(std::move(file), std::move(patches), collected, size, end);
-  co_return co_await apply_in_chunks(std::move(file), std::move(patches), collected, size, end);
+  awaited_ =
+      FileTask::begin_awaited(service_, target_.directory.id, target_.name, file.inode, patches.log, caller_.payer());
+  if (awaited_) co_return Error(Code::busy, "the chunks of the file must be reorganized");
+  if (goes_to_log(file.inode, patches)) co_return co_await apply_in_log(std::move(file), std::move(patches), size, end);
+  co_return co_await apply_in_chunks(std::move(file), std::move(patches), size);
 }
 
 // The manifest stays as it is.
-NewContent FileService::Edit::apply_patches(OpenedFile file, const Patches& patches, std::uint64_t end) const {
-  return {.size = end,
-          .etag = steps_.empty() ? etag_after(file.inode.etag, ranges_, request_.bytes, end) : steps_.back().etag,
-          .manifest = std::move(file.inode.manifest),
-          .patches = patches.encode(),
-          .keeps_uploads = true};
+NewContent FileService::Edit::apply_in_records(Inode file, std::uint64_t end) {
+  Patches change;
+  write_into(change, ranges_, request_.bytes);
+  if (small_ && !alone_) end = take_others(file, change, end);
+  // At random, so that no release of earlier edits names their numbers.
+  const std::uint64_t first = env_.random().next() / 2;
+  NewContent content{.size = end,
+                     .etag = steps_.empty() ? etag_after(file.etag, ranges_, request_.bytes, end) : steps_.back().etag,
+                     .manifest = std::move(file.manifest),
+                     .edits = file.edits.value_or(EditRecords{.first = first, .end = first, .base = file.etag}),
+                     .keeps_uploads = true};
+  content.new_edits = make_edit_records(change, file.etag, *content.edits);
+  return content;
 }
 
 std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patches, std::uint64_t end) {

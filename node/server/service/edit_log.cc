@@ -1,63 +1,42 @@
-// Changing a file by appending to its write log.
+// Changing a file by appending to its write log, and storing its edits in chunks.
 #include "node/model/schema/upload_series.h"
 #include "node/server/service/file_edit.h"
-#include "node/server/service/file_task.h"
 
 namespace vnetfs::node {
 
 namespace {
 
-// In smaller files, and for fewer patches, putting them into their places changes few manifest nodes.
-constexpr std::uint64_t kLoggedFileMin = 16 * kMiB;
-constexpr std::size_t kLoggedPatchesMin = 5;
+// Putting fewer ranges into their places changes few manifest nodes.
+constexpr std::size_t kLoggedRangesMin = 5;
 
 }  // namespace
 
-// What one change appends to a log.
-struct FileService::Edit::LogAppend {
-  WriteLog log;
-  std::uint64_t end = 0;  // the position behind all that was added
-  ByteVector bytes;       // not in chunks yet; they follow the extents
-  Extents extents;
-
-  void add_entry(std::uint64_t offset, std::uint64_t length, bool hole) {
-    if (length == 0) return;
-    log.recent.push_back(LogEntry{offset, length, end, hole});
-    if (!hole) end += length;
-  }
-  void add_patches(const Patches& patches) {
-    for (const auto& [offset, patch] : patches.all()) {
-      add_entry(offset, patch.size(), false);
-      bytes.insert(bytes.end(), patch.begin(), patch.end());
-    }
-  }
-  void add_index_block() {
-    const ByteVector block = encode(log.recent);
-    log.blocks.push_back(IndexBlock{end, block.size()});
-    log.recent.clear();
-    bytes.insert(bytes.end(), block.begin(), block.end());
-    end += block.size();
-  }
-  Task<Status> store_bytes(UploadRun& run) {
-    if (bytes.empty()) co_return Status();
-    MemorySource source(bytes);
-    CO_RETURN_IF_ERROR(co_await run.add_stream(ByteVector(), 0, source, 0, &extents, nullptr));
-    bytes.clear();
-    co_return Status();
-  }
-};
-
-bool FileService::Edit::begins_log(const Inode& inode, const Patches& patches) {
-  const std::uint64_t size = inode.manifest->size;
-  return size >= kLoggedFileMin && size <= chunker::kFileSizeMax / 2 && patches.all().size() >= kLoggedPatchesMin;
+bool FileService::Edit::goes_to_log(const Inode& file, const Patches& patches) {
+  if (patches.has_logged()) return true;
+  if (!file.manifest || file.size > chunker::kFileSizeMax / 2) return false;
+  return patches.all().size() + ranges_.size() >= kLoggedRangesMin || env_.buggify("edit: begin a write log");
 }
 
-// Each attempt needs an upload of its own, since it continues the series from the number that it has found.
+Task<Result<NewContent>> FileService::Edit::fold(ChangeTarget at, OpenedFile file) {
+  target_ = std::move(at);
+  folding_ = true;
+  CO_ASSIGN_OR_RETURN(Patches patches, Patches::decode(*file.content));
+  const std::uint64_t size = file.inode.size;
+  // A recovery may have left nothing but empty edits.
+  if (patches.empty() || goes_to_log(file.inode, patches))
+    co_return co_await apply_in_log(std::move(file), std::move(patches), size, size);
+  CO_ASSIGN_OR_RETURN(NewContent content, co_await apply_in_chunks(std::move(file), std::move(patches), size));
+  // An empty log ties the content record to the manifest, whose ETag is not that of the file.
+  Patches none;
+  none.log = WriteLog{.manifest = content.manifest->etag, .base = size};
+  content.patches = none.encode();
+  co_return content;
+}
+
 Task<Result<UploadRun*>> FileService::Edit::uploading_in_series(const Inode& inode, bool for_log) {
-  co_await stop_series(false);
   const Id id = next_in_series(inode.uploads, env_.random());
-  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await service_.open_own_upload(target_.directory.id, target_.name, id,
-                                                                             caller_.tenant(), left()));
+  CO_ASSIGN_OR_RETURN(OpenedUpload opened,
+                      co_await service_.open_own_upload(target_.directory.id, target_.name, id, inode.tenant, left()));
   // Its chunks are read in small parts.
   if (for_log) opened.policy.chunks.compression = chunker::Compression::none;
   StoreOptions options;
@@ -74,65 +53,33 @@ Task<void> FileService::Edit::stop_series(bool committed) {
 }
 
 // Adds the change, which is not among the patches, behind them.
-Task<Status> FileService::Edit::log_change(LogAppend& append, UploadRun& run, std::uint64_t old_size,
-                                           std::uint64_t size) {
-  CO_RETURN_IF_ERROR(co_await append.store_bytes(run));
+Task<Status> FileService::Edit::log_change(LogAppend& append, std::uint64_t old_size, std::uint64_t size) {
   CO_RETURN_IF_ERROR(co_await find_new_extents());
-  if (size < old_size) append.add_entry(size, old_size - size, true);
+  if (size < old_size) append.add_hole(size, old_size - size);
   for (const FileRange& hole : request_.holes)
-    if (hole.offset < size) append.add_entry(hole.offset, end_of_hole(hole, size) - hole.offset, true);
-  for (const FileRange& range : ranges_) append.add_entry(range.offset, range.length, false);
-  append.extents.insert(append.extents.end(), new_extents_->begin(), new_extents_->end());
-  co_return Status();
+    if (hole.offset < size) append.add_hole(hole.offset, end_of_hole(hole, size) - hole.offset);
+  // The manifest holds them once more.
+  CO_RETURN_IF_ERROR(memory_.resize(extents_bytes_ + kNodeMemory * new_extents_->size() * chunker::kRecordSize));
+  co_return co_await append.add_ranges(ranges_, *new_extents_);
 }
 
-Task<Result<NewContent>> FileService::Edit::apply_in_log(OpenedFile file, Patches patches, bool collected,
-                                                         std::uint64_t size, std::uint64_t end) {
+Task<Result<NewContent>> FileService::Edit::apply_in_log(OpenedFile file, Patches patches, std::uint64_t size,
+                                                         std::uint64_t end) {
   const Inode& inode = file.inode;
-  const std::uint64_t stored_size = inode.manifest->size;
-  LogAppend append;
-  if (patches.has_logged()) {
-    append.log = std::move(*patches.log);
-  } else {
-    append.log.id = env_.random().next();
-    append.log.base = stored_size;
-  }
-  if (log_fill(append.log, inode) >= 100) {
-    waits_ = Wait::compaction;
-    co_return Error(Code::busy, "the write log of the file is full");
-  }
-  append.end = append.log.position_of(stored_size);
-  Result<UploadRun*> run = Code::internal;
-  if (collected) run = co_await uploading_in_series(inode, true);
-  if (!collected) run = co_await uploading();
-  if (!run.ok()) co_return run.error();
-  append.add_patches(patches);
-  if (!collected) CO_RETURN_IF_ERROR(co_await log_change(append, **run, inode.size, size));
-  const bool many = append.log.recent.size() > kLogRecentMax || env_.buggify("edit: write an index block");
-  if (many) append.add_index_block();
-  CO_RETURN_IF_ERROR(co_await append.store_bytes(**run));
-  ManifestChanges changes(service_.edited_nodes_, *inode.manifest);
-  CO_RETURN_IF_ERROR(co_await replace(changes, stored_size, stored_size, append.extents));
-  std::vector<chunker::ManifestNode> nodes = changes.new_nodes();
-  for (const chunker::ManifestNode& node : nodes) service_.edited_nodes_.keep(node.id, node.bytes);
-  NewContent content;
-  if (collected) content.added = list_of_chunks(append.extents, nodes);
-  CO_RETURN_IF_ERROR(co_await (*run)->add_nodes(std::move(nodes)));
-  CO_RETURN_IF_ERROR(co_await (*run)->finish());
-  content.manifest = changes.manifest();
-  append.log.manifest = content.manifest->etag;
-  Patches rest;
-  rest.log = std::move(append.log);
-  content.patches = rest.encode();
+  Task<Result<UploadRun*>> upload = folding_ ? uploading_in_series(inode, true) : uploading();
+  CO_ASSIGN_OR_RETURN(UploadRun* const run, co_await std::move(upload));
+  LogAppend append(env_, service_.edited_nodes_, *run, *inode.manifest, patches);
+  if (!folding_) CO_RETURN_IF_ERROR(co_await log_change(append, inode.size, size));
+  CO_ASSIGN_OR_RETURN(NewContent content, co_await append.finish());
+  // Its upload may have chunks of earlier attempts.
+  if (!folding_) content.added.reset();
   content.size = end;
   // It must differ from that of every other content: a hole leaves the manifest as it is.
   ByteVector changed = content.patches;
   Encoder encoder(changed);
   encoder(inode.etag, end);
   content.etag = chunker::etag_of_inline(changed);
-  content.upload = (*run)->opened().upload;
   content.keeps_uploads = true;
-  logged_ = true;
   co_return content;
 }
 

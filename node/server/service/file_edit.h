@@ -5,10 +5,11 @@
 
 #include "node/client/transfer/manifest_changes.h"
 #include "node/client/transfer/storer.h"
-#include "node/model/schema/patches.h"
+#include "node/model/schema/edit_records.h"
 #include "node/server/service/edit_memory.h"
 #include "node/server/service/file_service.h"
 #include "node/server/service/local_metadata_client.h"
+#include "node/server/service/log_append.h"
 
 namespace vnetfs::node {
 
@@ -16,10 +17,6 @@ namespace vnetfs::node {
 inline std::uint64_t end_of_hole(const FileRange& hole, std::uint64_t size) {
   return hole.offset >= size ? size : hole.offset + std::min(hole.length, size - hole.offset);
 }
-
-// A manifest that names these chunks, if it needs no nodes.
-std::optional<chunker::Manifest> list_of_chunks(const std::vector<chunker::Extent>& extents,
-                                                const std::vector<chunker::ManifestNode>& nodes);
 
 // Other requests may commit it together with their own change. Shared, since its request may be cancelled meanwhile.
 struct FileService::SmallEdit {
@@ -40,6 +37,8 @@ class FileService::Edit {
 
   // Without what identifies the content, unless the caller may read the file.
   Task<Result<Inode>> run();
+  // In place of run(), without a change: stores the patches of the file in chunks, and returns the content for that.
+  Task<Result<NewContent>> fold(ChangeTarget at, OpenedFile file);
   // Ends the upload that this member began. Call it before destruction.
   Task<void> stop(bool committed);
 
@@ -49,28 +48,26 @@ class FileService::Edit {
   using Extents = std::vector<chunker::Extent>;
   // Offers the small change to other requests as long as it exists.
   class Offer;
-  struct LogAppend;
-  // What an attempt has to wait for.
-  enum class Wait { nothing, consolidation, compaction };
 
   Task<Attempt> attempt();
   Task<Attempt> attempt_at(Resolved at);
+  Attempt conclude(const Id& file, const NewContent& content, Result<Inode> stored);
+  // True if the change needs no chunks, and none of the file's content.
+  bool fits_edit_records(const Inode& file) const;
+  // With the content that the change needs.
   Task<Result<std::optional<OpenedFile>>> read(Resolved at);
   Task<Result<NewContent>> apply(OpenedFile file);
   Task<Result<NewContent>> apply_small(OpenedFile file, std::uint64_t size, std::uint64_t end);
-  NewContent apply_patches(OpenedFile file, const Patches& patches, std::uint64_t end) const;
+  NewContent apply_in_records(Inode file, std::uint64_t end);
   // Adds small changes of other requests. Returns the size of the file after them.
   std::uint64_t take_others(const Inode& inode, Patches& patches, std::uint64_t end);
   // Distributes the results of changes that were committed together, and returns the own one.
   Inode end_steps(const Inode& stored);
-  // `collected`: the patches contain this change already; `end` is the size that it leaves.
-  Task<Result<NewContent>> apply_in_chunks(OpenedFile file, Patches patches, bool collected, std::uint64_t size,
-                                           std::uint64_t end);
-  // Like apply_in_chunks(), for a file that has a write log, or gets one.
-  Task<Result<NewContent>> apply_in_log(OpenedFile file, Patches patches, bool collected, std::uint64_t size,
-                                        std::uint64_t end);
-  static bool begins_log(const Inode& inode, const Patches& patches);
-  Task<Status> log_change(LogAppend& append, UploadRun& run, std::uint64_t old_size, std::uint64_t size);
+  bool goes_to_log(const Inode& file, const Patches& patches);
+  // These store the patches, and then the change. `size`: of the file before its ranges are written; `end`: after that.
+  Task<Result<NewContent>> apply_in_chunks(OpenedFile file, Patches patches, std::uint64_t size);
+  Task<Result<NewContent>> apply_in_log(OpenedFile file, Patches patches, std::uint64_t size, std::uint64_t end);
+  Task<Status> log_change(LogAppend& append, std::uint64_t old_size, std::uint64_t size);
   Task<Result<Patches>> with_whole_blocks(const OpenedFile& file, Patches patches);
   // Adds the new extents to `written`.
   Task<Status> write_patches(ManifestChanges& changes, Patches patches, UploadRun& run, Extents& written);
@@ -105,14 +102,14 @@ class FileService::Edit {
   EditMemory::Part memory_;
   std::size_t extents_bytes_ = 0, blocks_bytes_ = 0;  // of new_extents_, and of what with_whole_blocks() has read
   std::unique_ptr<UploadRun> run_, series_run_;
-  std::shared_ptr<SmallEdit> small_;                // if other requests may commit this change
-  std::vector<std::shared_ptr<SmallEdit>> others_;  // committed by this attempt
-  std::vector<ChangeStep> steps_;                   // this change and the others; empty if there are none
-  bool alone_ = false;                              // one of the others was executed before
-  std::optional<std::uint64_t> unreadable_;         // the version whose chunks were missing
-  Id file_;                                         // as this attempt has found it
-  Wait waits_ = Wait::nothing;
-  bool logged_ = false;  // this attempt leaves a write log
+  std::shared_ptr<SmallEdit> small_;                  // if other requests may commit this change
+  std::vector<std::shared_ptr<SmallEdit>> others_;    // committed by this attempt
+  std::vector<ChangeStep> steps_;                     // this change and the others; empty if there are none
+  bool alone_ = false;                                // one of the others was executed before
+  std::optional<std::uint64_t> unreadable_;           // the version whose chunks were missing
+  std::uint32_t small_max_ = 0;                       // the limit for inline content, as this attempt has found it
+  std::optional<std::shared_ptr<FileTask>> awaited_;  // before the next attempt; null if it could not begin
+  bool folding_ = false;
 };
 
 }  // namespace vnetfs::node

@@ -19,6 +19,7 @@ namespace {
 constexpr std::size_t kEditedNodesMax = 16 * kMiB;
 // Rewriting a large file takes long, so one party must not occupy all places.
 constexpr std::size_t kRewritesOfParty = 2, kRewritesMax = 2 * kRewritesOfParty;
+constexpr std::size_t kFoldingMax = 16;
 
 template <class Work>
 Task<Status> result_of(std::shared_ptr<Work> work) {
@@ -53,12 +54,19 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
       direct_commits_(env.loop(), 1),
       rewrites_of_party_(env.loop(), kRewritesOfParty),
       rewrites_(env.loop(), kRewritesMax),
+      folding_(env.loop(), kFoldingMax),
+      edit_reads_(env.loop()),
       follow_ups_(env.loop(), options_.follow_ups_max),
       group_(env.loop()) {
   names_.set_inline_limits(&inline_limits_);
   names_.tree().contents = {.released = [this](const dht::Key& release) { follow(release); },
                             .refer = std::bind_front(&FileService::refer_for_version, this),
                             .committed = [this](const UploadKey& upload) { follow(upload); },
+                            .fold =
+                                [this](const ChangeTarget& at, const Id& file) {
+                                  if (const auto task = fold(at.directory.id, at.name, file, at.caller.payer()))
+                                    task->hurry();
+                                },
                             .has_disks = [this](const std::string& name) { return chunks_.has_disks(name); },
                             .has_tier = [this](const std::string& name) { return chunks_.has_tier(name); }};
   const Consolidate own_upload = [this](const Id& directory, const std::string& name, const Id& file) {
@@ -128,6 +136,14 @@ Task<Result<OpenedFile>> FileService::open(Caller caller, std::string path, Foll
   return open_in(names_, std::move(caller), std::move(path), follow_link, content, timeout);
 }
 
+Task<Status> FileService::add_edits_for(const Caller& caller, Tree& tree, const Inode& file, ByteVector& content,
+                                        Duration timeout) {
+  if (!file.edits) co_return Status();
+  // They are in memory as patches, and encoded.
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await edit_reads_.reserve(caller, 2 * file.edits->bytes));
+  co_return co_await add_edits(tree.records(), file, content, timeout);
+}
+
 Task<Result<OpenedFile>> FileService::open_in(Namespace& names, Caller caller, std::string path,
                                               FollowSymlinks follow_link, bool content, Duration timeout) {
   OpenedFile file;
@@ -135,9 +151,14 @@ Task<Result<OpenedFile>> FileService::open_in(Namespace& names, Caller caller, s
     if (content) {
       auto small = co_await names.read_small(caller, path, timeout);
       if (small.ok()) {
+        Status added;
+        if (small->inode.edits)
+          added = co_await add_edits_for(caller, names.tree(), small->inode, small->bytes, timeout);
+        if (added.is(Code::stale)) continue;
+        CO_RETURN_IF_ERROR(added);
         file.inode = std::move(small->inode);
         file.content = std::move(small->bytes);
-        if (file.inode.patched && &names == &names_) co_await compact_if_abandoned(caller, path, file, timeout);
+        if (file.inode.patched && &names == &names_) co_await maintain_for_reader(caller, path, file, false, timeout);
         co_return file;
       }
       bool other = small.is(Code::stale) || small.is(Code::is_directory);

@@ -24,6 +24,7 @@
 #include "node/server/service/copy_recorder.h"
 #include "node/server/service/edit_memory.h"
 #include "node/server/service/file_mutexes.h"
+#include "node/server/service/response_memory.h"
 #include "node/server/throttle/copy_throttle.h"
 
 namespace vnetfs::node {
@@ -97,6 +98,9 @@ class FileService {
   };
   // Frees chunks that were partly overwritten, by moving their rest. Returns whether it has moved anything.
   Task<Result<bool>> repack(Id directory, std::string name, Id file, RepackLimits limits, LoopClient payer);
+  // Begins what a file needs if its writer has left that undone. `scattered`: as in LookUpFileRequest.
+  Task<void> maintain_for_reader(Caller caller, std::string path, const OpenedFile& file, bool scattered,
+                                 Duration timeout);
   // Set by the service that grants write leases.
   std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::ChangeEntries, Change)> change_entries;
 
@@ -130,6 +134,7 @@ class FileService {
   class FileTask;
   class Consolidation;
   class VersionCopy;
+  class Fold;
   class Compaction;
   class Repacking;
   using FileTasks = std::map<Id, std::shared_ptr<FileTask>>;  // by file
@@ -151,15 +156,14 @@ class FileService {
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // of this payer.
   std::shared_ptr<FileTask> consolidate(const Id& directory, std::string name, const Id& file, const LoopClient& payer);
-  // Calls consolidate() if the file's list of uploads is nearly full.
-  void consolidate_early(const Id& directory, std::string name, const Inode& file, const LoopClient& payer);
   // Implements Tree::Contents::refer.
   Task<Result<UploadKey>> refer_for_version(ChangeTarget at, Inode file, Duration timeout);
-  // Has the file's write log compacted when that is due. Null as for consolidate().
+  // These have its edit records folded, and its write log compacted, if that is due or the task is hurried.
+  std::shared_ptr<FileTask> fold(const Id& directory, std::string name, const Id& file, const LoopClient& payer);
   std::shared_ptr<FileTask> compact(const Id& directory, std::string name, const Id& file, const LoopClient& payer);
-  Task<void> compact_later(Id directory, std::string name, Id file, LoopClient payer);
-  // Has a patched file that is being read compacted: the member that changed it may have failed, or lost its name.
-  Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
+  // Like add_edits(), within the memory for the caller's responses.
+  Task<Status> add_edits_for(const Caller& caller, Tree& tree, const Inode& file, ByteVector& content,
+                             Duration timeout);
   std::shared_ptr<FileTask> begin_repacking(const Id& directory, std::string name, const Id& file, RepackLimits limits,
                                             const LoopClient& payer);
   // Opens an upload with this id, for what this member stores for the file with this name.
@@ -186,14 +190,15 @@ class FileService {
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
   FileMutexes file_mutexes_;  // this member changes a file in one place at a time
   EditMemory edit_memory_;
-  FileTasks consolidations_, compactions_, repackings_, version_copies_;
+  FileTasks consolidations_, folds_, compactions_, repackings_, version_copies_;
   // The results of the last ones that no request has taken yet, by file and ETag of its manifest.
   static constexpr std::size_t kVersionCopiesMax = 256;
   LruCache<std::pair<Id, chunker::Etag>, UploadKey> referred_{kVersionCopiesMax};
   KeyedSemaphore direct_commits_;  // by chunk and access key: they would conflict in its record
   // They limit the compactions and repackings that are at work: for each party, and for all.
   KeyedSemaphore rewrites_of_party_;
-  Semaphore rewrites_;
+  Semaphore rewrites_, folding_;
+  ResponseMemory edit_reads_;
   BoundedQueue<FollowUp> follow_ups_;
   TaskGroup group_;
 };

@@ -2,14 +2,15 @@
 #pragma once
 
 #include "base/event.h"
+#include "node/model/schema/write_log.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {
 
-struct WriteLog;
-
-// How much of its limits a write log uses, in percent. Changes wait for a compaction from 100 on.
-std::uint64_t log_fill(const WriteLog& log, const Inode& inode);
+// Changes in chunks wait for a compaction then.
+bool log_is_full(const WriteLog& log, const Inode& inode);
+// True if a compaction would pay, unless snapshots keep what it replaces.
+bool log_may_be_due(const WriteLog& log, const Inode& inode);
 
 class FileService::FileTask {
  public:
@@ -22,14 +23,27 @@ class FileService::FileTask {
         directory_(directory),
         name_(std::move(name)),
         file_(file),
-        ended_(service.env_.loop()) {}
+        ended_(service.env_.loop()),
+        hurried_(service.env_.loop()) {}
   virtual ~FileTask() = default;
 
   // Runs the work, which is in `running` until it has ended, unless the file has such work already. Returns the work
   // that runs. Null if that of `max` files does, or if the payer's party has as many as are left for others.
   static std::shared_ptr<FileTask> begin(std::shared_ptr<FileTask> work, FileTasks& running, std::size_t max);
+  // Begins the consolidation, folding and compaction that the file may need. `content`: its content record, or empty if
+  // that has not changed.
+  static void begin_due(FileService& service, const Id& directory, const std::string& name, const Inode& file,
+                        ByteView content, const LoopClient& payer);
+  // Begins the work that a change in chunks has to wait for, if there is any. Null as for begin().
+  static std::optional<std::shared_ptr<FileTask>> begin_awaited(FileService& service, const Id& directory,
+                                                                const std::string& name, const Inode& file,
+                                                                const std::optional<WriteLog>& log,
+                                                                const LoopClient& payer);
   // Returns the result of the work, or `busy` if that takes longer. `not_found` when the file has another name now.
   Task<Status> wait(Duration timeout);
+  // Has the work done at once, whether it is due or not. So does waiting for it.
+  void hurry();
+  bool urgent() const { return urgent_; }
 
   const LoopClient payer;  // whose changes have made it necessary
 
@@ -40,13 +54,14 @@ class FileService::FileTask {
   };
 
   virtual Task<Status> work() = 0;
-  // Whether a change waits for the work.
-  bool awaited() const { return ended_.waiting() > 0; }
+  // Ends early when the work gets urgent.
+  Task<Status> pause(Duration time);
   // Waits until the work may read and store the content of the file.
   Task<Result<RewritePermit>> begin_rewrite();
+  // With its content record, but without its edit records.
   Task<Result<OpenedFile>> read();
-  // Commits the content in place of that of the file as it was read, without a new version.
-  Task<Result<Inode>> commit(const Inode& before, NewContent content);
+  // Commits the content in place of that of the file as it was read, without a new version. Its edits stay.
+  Task<Status> commit(const Inode& before, NewContent content);
 
   FileService& service_;
   const Id directory_;
@@ -58,7 +73,9 @@ class FileService::FileTask {
   Task<Status> wait();
 
   std::optional<Status> result_;
-  Event ended_;
+  Event ended_, hurried_;
+  bool urgent_ = false;
+  std::optional<SmallFile> committed_;
 };
 
 }  // namespace vnetfs::node

@@ -35,27 +35,57 @@ net::ChunkTokens prepare_reading(FileService& service, const OpenedFile& file, c
   return file.inode.manifest && service.tokens() ? tokens_for(*service.tokens(), file, client) : net::ChunkTokens();
 }
 
-Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::RequestContext context,
-                                                   net::LookUpFileRequest request) {
+template <class Method>
+net::Reply<Method> reply_with_content(typename Method::Response response) {
+  Buffer payload;
+  if (response.content && response.content->size() > kPatchesMax)
+    payload = Buffer::copy_of(*std::exchange(response.content, std::nullopt));
+  return {std::move(response), std::move(payload)};
+}
+
+// Returns whether the file has got the edits since the known content, as its content.
+Task<Result<bool>> add_edits_since(FileService& service, ResponseMemory& memory, const Caller& caller,
+                                   FileService::Found& found, KnownContent known, Duration timeout) {
+  const Inode& inode = found.file.inode;
+  // Files in snapshots have no handle, and their edits are not among the present records.
+  if (found.handle.empty() && inode.etag != known.etag) co_return false;
+  const std::size_t bytes = inode.edits ? 2 * inode.edits->bytes : 0;
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller, bytes));
+  CO_ASSIGN_OR_RETURN(const auto edits, co_await edits_since(service.names().tree().records(), inode, known, timeout));
+  if (edits) found.file.content = edits->encode();
+  co_return edits.has_value();
+}
+
+Task<Result<net::Reply<net::LookUpFile>>> look_up_file(FileService& service, ResponseMemory& memory,
+                                                       net::RequestContext context, net::LookUpFileRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
   Caller caller = service.caller_of(context);
   caller.lease = request.lease;
   Duration timeout = time_left(service.env(), context);
   const FollowSymlinks follow = request.follow ? FollowSymlinks::yes : FollowSymlinks::no;
-  FileService::Found found;
-  if (request.handle) {
-    CO_ASSIGN_OR_RETURN(
-        found, co_await service.look_up(std::move(caller), std::move(request.path), follow, request.content, timeout));
-  } else {
-    CO_ASSIGN_OR_RETURN(found.file, co_await service.open(std::move(caller), std::move(request.path), follow,
-                                                          request.content, timeout));
-  }
   net::LookUpFileResponse response;
-  if (request.content) response.tokens = prepare_reading(service, found.file, *context.peer, timed);
+  FileService::Found found;
+  if (request.handle && request.content && request.known) {
+    CO_ASSIGN_OR_RETURN(found, co_await service.look_up(caller, request.path, follow, false, timeout));
+    CO_ASSIGN_OR_RETURN(response.since_known,
+                        co_await add_edits_since(service, memory, caller, found, *request.known, timeout));
+  }
+  if (!request.handle) {
+    CO_ASSIGN_OR_RETURN(found.file,
+                        co_await service.open(caller, std::move(request.path), follow, request.content, timeout));
+  } else if (!response.since_known) {
+    CO_ASSIGN_OR_RETURN(found,
+                        co_await service.look_up(caller, std::move(request.path), follow, request.content, timeout));
+  }
+  if (request.scattered && !found.handle.empty())
+    co_await service.maintain_for_reader(caller, found.handle, found.file, true, timeout);
+  if (response.since_known) timed.sent(found.file.content->size());
+  if (request.content && !response.since_known)
+    response.tokens = prepare_reading(service, found.file, *context.peer, timed);
   response.inode = std::move(found.file.inode);
   response.content = std::move(found.file.content);
   response.handle = std::move(found.handle);
-  co_return response;
+  co_return reply_with_content<net::LookUpFile>(std::move(response));
 }
 
 bool holds_no_object(const Result<OpenedFile>& place) {
@@ -119,8 +149,8 @@ std::optional<CachedFile> find_cached(FileService& service, const net::PeerInfo&
 }
 
 // Most requests reach the leader, which has the file in memory. They need neither a path resolution nor a transaction.
-Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::RequestContext context,
-                                                  net::FindObjectRequest request) {
+Task<Result<net::Reply<net::FindObject>>> find_object(FileService& service, net::RequestContext context,
+                                                      net::FindObjectRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
   std::optional<CachedFile> cached = find_cached(service, *context.peer, request);
   if (cached && cached->read_content) {
@@ -128,14 +158,17 @@ Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::Req
     if (content.ok()) cached->content = std::move(*content);
     if (!content.ok()) cached.reset();
   }
-  if (!cached) co_return co_await search_object(service, context, request, timed);
+  if (!cached) {
+    CO_ASSIGN_OR_RETURN(auto found, co_await search_object(service, context, request, timed));
+    co_return reply_with_content<net::FindObject>(std::move(found));
+  }
   net::FindObjectResponse response{.entry = std::move(cached->entry), .content = std::move(cached->content)};
   if (response.content) timed.sent(response.content->size());
   if (request.content && cached->has_chunks) {
     CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(response.entry));
     response.tokens = prepare_reading(service, {.inode = std::move(*entry.inode)}, *context.peer, timed);
   }
-  co_return response;
+  co_return net::Reply<net::FindObject>(std::move(response));
 }
 
 Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
@@ -273,7 +306,7 @@ void serve_lookups(net::Dispatcher& dispatcher, FileService& service) {
       return handler(service, *memory, std::move(context), std::move(request));
     };
   };
-  dispatcher.on<net::LookUpFile>(look_up_file, std::ref(service));
+  dispatcher.on<net::LookUpFile>(with_memory(look_up_file));
   dispatcher.on<net::FindObject>(find_object, std::ref(service));
   dispatcher.on<net::LocateFile>(locate_file, std::ref(service));
   dispatcher.on<net::ListFiles>(with_memory(serve_listing));

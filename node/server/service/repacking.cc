@@ -8,6 +8,7 @@
 #include "node/client/transfer/manifest_changes.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/patches.h"
+#include "node/server/service/extent_queue.h"
 #include "node/server/service/file_task.h"
 #include "node/server/service/local_metadata_client.h"
 
@@ -32,22 +33,6 @@ struct ExtentMove {
   chunker::FileExtent from;
   std::vector<chunker::Extent> to;
 };
-
-// `written` has the bytes of the moves, one after another.
-void distribute_extents(std::span<const chunker::Extent> written, std::span<ExtentMove> moves) {
-  std::uint64_t taken = 0;  // of the first extent
-  for (ExtentMove& move : moves) {
-    for (std::uint64_t left = move.from.extent.length; left > 0;) {
-      CHECK(!written.empty());
-      const std::uint64_t length = std::min(left, written.front().length - taken);
-      move.to.push_back(written.front().part(taken, length));
-      left -= length;
-      taken = (taken + length) % written.front().length;
-      if (taken == 0) written = written.subspan(1);
-    }
-  }
-  CHECK(written.empty());
-}
 
 }  // namespace
 
@@ -127,6 +112,7 @@ Task<Status> FileService::Repacking::plan(const Inode& inode) {
 Task<Status> FileService::Repacking::copy(Inode inode, MetadataClient& files, UploadRun& run) {
   // The bytes of the manifest are needed, not what patches and a log make of them.
   inode.patched = false;
+  inode.edits.reset();
   inode.size = inode.manifest->size;
   inode.etag = inode.manifest->etag;
   FileReader reader(service_.env_, files, *service_.options_.holders, OpenedFile{std::move(inode)});
@@ -142,7 +128,8 @@ Task<Status> FileService::Repacking::copy(Inode inode, MetadataClient& files, Up
     MemorySource source(bytes);
     std::vector<chunker::Extent> written;
     CO_RETURN_IF_ERROR(co_await run.add_stream(ByteVector(), 0, source, 0, &written, nullptr));
-    distribute_extents(written, left.first(count));
+    ExtentQueue queue(written);
+    for (ExtentMove& move : left.first(count)) move.to = queue.take(move.from.extent.length);
     left = left.subspan(count);
   }
   co_return co_await run.finish();
@@ -164,7 +151,7 @@ Task<Status> FileService::Repacking::try_commit(UploadRun& run) {
   CO_ASSIGN_OR_RETURN(const OpenedFile file, co_await read());
   const Inode& inode = file.inode;
   if (!inode.manifest || inode.stored_whole || inode.lock) co_return Code::stale;
-  service_.consolidate_early(directory_, name_, inode, payer);
+  begin_due(service_, directory_, name_, inode, ByteView(), payer);
   if (inode.uploads.size() >= service_.options_.uploads_max) co_return Code::in_use;
   ManifestChanges changes(service_.edited_nodes_, *inode.manifest);
   CO_RETURN_IF_ERROR(co_await apply_moves(changes));
@@ -238,11 +225,11 @@ std::shared_ptr<FileService::FileTask> FileService::begin_repacking(const Id& di
 }
 
 Task<Result<bool>> FileService::repack(Id directory, std::string name, Id file, RepackLimits limits, LoopClient payer) {
-  // The manifest tells only then which bytes the log has replaced.
-  const auto patches = co_await names_.tree().read_small(directory, name, FileTask::kStepTimeout, std::nullopt, file);
-  const auto log = patches.ok() && patches->inode.patched ? Patches::log_in(patches->bytes) : std::nullopt;
-  const auto compaction = log && !log->empty() ? compact(directory, name, file, payer) : nullptr;
-  if (compaction) CO_RETURN_IF_ERROR(co_await compaction->wait(kRepackingAwaited));
+  // The manifest tells only then which bytes the edits and the log have replaced.
+  if (const auto folding = fold(directory, name, file, payer))
+    CO_RETURN_IF_ERROR(co_await folding->wait(kRepackingAwaited));
+  if (const auto compaction = compact(directory, name, file, payer))
+    CO_RETURN_IF_ERROR(co_await compaction->wait(kRepackingAwaited));
   const auto work =
       std::static_pointer_cast<Repacking>(begin_repacking(directory, std::move(name), file, limits, payer));
   if (!work) co_return Code::busy;

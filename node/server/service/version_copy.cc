@@ -1,5 +1,6 @@
 // References the chunks of a file once more, for the version that keeps its content while the file is changed in place.
 // This visits all its chunks, which may take longer than a request.
+#include "node/client/transfer/storer.h"
 #include "node/model/schema/manifest_walk.h"
 #include "node/server/service/file_task.h"
 

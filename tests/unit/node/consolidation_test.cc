@@ -79,7 +79,7 @@ TEST_CASE("writes that a member stores take a single place among the uploads of 
     REQUIRE(written.ok());
     EXPECT_LE(written->uploads.size(), 2u);
   }
-  rig.run_background_jobs();
+  rig.world.run_for(seconds(10));  // until the last ones are folded
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
   const ConsistencyReport report = rig.deep_check();

@@ -74,6 +74,8 @@ Task<Result<Inode>> write_bytes(HeldMember* member, std::string path, std::size_
   order.create.emplace();
   order.bytes = random_bytes(size, 7);
   order.ranges.emplace_back().length = size;
+  // With a hole, it needs the manifest.
+  order.holes.push_back({.offset = size, .length = 1});
   Change change;
   member->env.random().fill(change.operation.emplace());
   co_return co_await member->service.edit(Caller::root(), std::move(path), std::move(order), std::move(change));

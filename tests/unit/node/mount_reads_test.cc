@@ -8,7 +8,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kTablePage = 4 * kKiB, kTableSize = 20 * kMiB;  // large enough for a write log
+constexpr std::size_t kTablePage = 4 * kKiB, kTableSize = 20 * kMiB;
 constexpr std::size_t kTablePages = kTableSize / kTablePage;
 
 std::uint64_t bytes_received(Env& env) { return env.metrics().counter("vortex_net_received_bytes_total", "").value(); }
@@ -140,11 +140,16 @@ Task<Status> outlive_chunks(Env& env, MountedCluster cluster) {
   CO_ASSIGN_OR_RETURN(table.file, co_await kernel.open("table"));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * OpenFilesOptions().pin_after));
   CO_RETURN_IF_ERROR(co_await table.check(kMiB, kTablePage));
-  // So many that a compaction writes the last chunk anew.
-  for (std::size_t i = 0; i < 120; ++i) {
+  // So many that they begin a write log.
+  for (std::size_t i = 0; i < 150; ++i) {
     CO_RETURN_IF_ERROR(co_await table.commit(kTablePages - 1 - 3 * i));
     CO_RETURN_IF_ERROR(co_await table.check(i * 20 * kTablePage, kTablePage));
   }
+  // A compaction follows, which frees the last chunks.
+  table.model.replace(kTableSize - 8 * kMiB, 8 * kMiB, random_text(env, 8 * kMiB));
+  CO_RETURN_IF_ERROR(
+      co_await kernel.write(*table.file, kTableSize - 8 * kMiB, table.model.substr(kTableSize - 8 * kMiB)));
+  CO_RETURN_IF_ERROR(co_await kernel.store(*table.file));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, std::chrono::minutes(3)));
   // Without asking for the attributes, as for mmap().
   CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel.read(*table.file, 0, kTableSize));
@@ -165,7 +170,7 @@ Task<Status> drop_changed_pages(Env& env, FakeKernel& one, FakeKernel& two) {
     CO_RETURN_IF_ERROR(co_await table.commit(page));
     const std::uint64_t before = bytes_received(env);
     CO_RETURN_IF_ERROR(co_await table.check(two, *there, kMiB, kMiB));
-    EXPECT(bytes_received(env) - before < 16 * kTablePage);
+    EXPECT(bytes_received(env) - before < 2 * kTablePage);
     EXPECT(std::erase(two.dropped_ranges, std::pair(page * kTablePage, kTablePage)) > 0);
     EXPECT(two.dropped_ranges.empty());
   }
@@ -176,6 +181,96 @@ Task<Status> drop_changed_pages(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await table.check(two, *there, 0, 3 * kMiB));
   EXPECT_EQ(two.dropped, 1);
   co_return Status();
+}
+
+std::uint64_t counted_by_nodes(sim::World& world, const char* name) {
+  std::uint64_t sum = 0;
+  for (std::size_t number = 1; number <= 3; ++number)
+    sum += world.machine(number).env().metrics().counter(name, "").value();
+  return sum;
+}
+
+Task<Status> sync_pages(Env& env, MountedCluster cluster) {
+  constexpr std::size_t kSyncs = 1200;
+  FakeKernel kernel(env, cluster);
+  CO_RETURN_IF_ERROR(co_await kernel.start());
+  MountedTable table(env, kernel);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  auto counts = [&] {
+    return std::array{calls_made(env), counted_by_nodes(*cluster.world, "vortex_raft_proposals_total"),
+                      counted_by_nodes(*cluster.world, "vortex_wal_written_bytes_total")};
+  };
+  const auto before = counts();
+  while (table.commits < kSyncs) CO_RETURN_IF_ERROR(co_await table.commit(env.random().below(kTablePages)));
+  const auto after = counts();
+  EXPECT_LE(after[0] - before[0], kSyncs * 102 / 100);
+  const std::uint64_t commits = after[1] - before[1];
+  EXPECT_LE(commits, kSyncs * 11 / 10);
+  // The log is written in whole pages, also for the commits that fold the edits.
+  EXPECT_LE((after[2] - before[2]) / 3, kSyncs * kTablePage + commits * 4 * kKiB);
+  table.file.reset();
+  co_return co_await kernel.stop();
+}
+
+// The client has no lease, and commits as fast as it can.
+Task<void> patch_until(Env& env, sim::FullClient& client, const bool& ended) {
+  for (std::size_t commits = 0; !ended; ++commits) {
+    const ByteVector page = to_vector(as_bytes(random_text(env, kTablePage)));
+    MemorySource source(page);
+    const StoreOptions options;
+    const auto written =
+        co_await client.storer.write("/b/table", commits * 3 % kTablePages * kTablePage, source, options);
+    if (!written.ok()) co_return;
+    if (commits == 1000) break;
+  }
+  EXPECT(ended);
+}
+
+Task<Status> copy_beside_writer(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr Duration kTimeout = seconds(30);
+  MountedTable table(env, one);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  table.file.reset();
+  RemoteNamespace& names = two.client.names;
+  const Attributes none;
+  const SettingsChange versions = SettingsChange::of({.versioning = Versioning::enabled});
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/b", false, none, kTimeout));
+  CO_RETURN_IF_ERROR(co_await names.change_settings("/b", versions, kTimeout));
+  CO_RETURN_IF_ERROR(co_await names.rename("/table", "/b/table", true, kTimeout));
+  bool ended = false;
+  TaskGroup writer(env.loop());
+  writer.spawn(patch_until(env, one.client, ended));
+  Status done = co_await sleep_for(env, milliseconds(500));
+  if (done.ok()) done = co_await without_response(names.copy("/b/table", "/copy", kTimeout));
+  // This change keeps the content before it as a version.
+  StoreOptions options;
+  options.change.interface = Interface::versions;
+  MemorySource source(as_bytes("version"));
+  if (done.ok()) done = co_await without_response(two.client.storer.write("/b/table", 0, source, options));
+  ended = true;
+  co_await writer.join();
+  co_return done;
+}
+
+Task<Result<bool>> has_write_log(FakeKernel& kernel) {
+  CO_ASSIGN_OR_RETURN(const OpenedFile file, co_await kernel.client.files.open("/table", seconds(30)));
+  co_return Patches::decode(file.content.value())->has_logged();
+}
+
+Task<Status> read_around_log(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr std::size_t kRead = 16 * kTablePage;
+  MountedTable table(env, one);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  while (table.commits < 1100) CO_RETURN_IF_ERROR(co_await table.commit(env.random().below(kTablePages)));
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor there, co_await two.open("table"));
+  for (const std::size_t reads : {20u, 300u}) {
+    for (std::size_t i = 0; i < reads; ++i)
+      CO_RETURN_IF_ERROR(co_await table.check(two, *there, i * 37 * kRead % kTableSize, kRead));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(10)));
+    CO_ASSIGN_OR_RETURN(const bool logged, co_await has_write_log(two));
+    EXPECT_EQ(logged, reads == 20);
+  }
+  co_return co_await table.check(two, *there, 0, kTableSize);
 }
 
 Task<void> check_table_page(MountedTable& table, std::size_t page) {
@@ -279,6 +374,16 @@ TEST_CASE("a mount reads on when the chunks of its version are erased") {
 }
 
 TEST_CASE("a mount drops only the pages that another one has patched") { MountRig().run(drop_changed_pages); }
+
+TEST_CASE("a sync costs a mount one request and one commit, which has little more than the new bytes") {
+  MountRig().run(sync_pages);
+}
+
+TEST_CASE("a file that is edited all the time can be copied, and kept as a version") {
+  MountRig().run(copy_beside_writer);
+}
+
+TEST_CASE("a write log is compacted when reads have paid for that") { MountRig().run(read_around_log); }
 
 TEST_CASE("a mount drops a page that is written while it is read") { MountRig().run(write_during_read); }
 

@@ -6,6 +6,7 @@
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/departure.h"
+#include "node/model/schema/edit_records.h"
 #include "node/model/schema/footprint.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/session.h"
@@ -106,7 +107,7 @@ TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  const std::size_t extensions = 9 + sizeof(inode.holes);  // their length, and eight fields of one byte
+  const std::size_t extensions = 10 + sizeof(inode.holes);  // their length, and nine fields of one byte
   EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - extensions))), bytes);
 }
 
@@ -118,6 +119,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<Entry>("Entry");
   expect_golden<Inode>("Inode");
   expect_golden<SmallContent>("SmallContent");
+  expect_golden<EditRecord>("EditRecord");
   expect_golden<OperationRecord>("OperationRecord");
   expect_golden<Upload>("Upload");
   expect_golden<Release>("Release");

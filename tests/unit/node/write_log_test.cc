@@ -6,67 +6,11 @@
 #include "node/model/access/file_layout.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/upload_series.h"
-#include "tests/sim/dice.h"
-#include "tests/unit/node/file_rig.h"
+#include "tests/unit/node/logged_rig.h"
 
 namespace vnetfs::node {
 
 namespace {
-
-// A file that is large enough for a write log, and what it should contain.
-struct LoggedRig : FileRig {
-  static FilePolicy large_chunks() {
-    FilePolicy policy = small_chunks();
-    policy.chunks.cut = chunker::CutPolicy::fixed(256 * kKiB);
-    return policy;
-  }
-  LoggedRig() : FileRig(3, large_chunks()), model(random_bytes(17 * kMiB, 1)) { REQUIRE(store("/f", model).ok()); }
-
-  Result<Inode> edit(FileEdit change) {
-    Storer editor(machine.env(), files, holders);
-    return run([&](Env&) { return editor.apply("/f", change, StoreOptions()); });
-  }
-  // One change with so many ranges, spread over the file.
-  void overwrite(std::size_t ranges, std::size_t length) {
-    FileEdit change;
-    const std::size_t share = model.size() / ranges;
-    for (std::size_t i = 0; i < ranges; ++i) {
-      const ByteVector bytes = random_bytes(length, dice.below(UINT32_MAX));
-      FileEdit::Range& range = change.ranges.emplace_back();
-      range.offset = i * share + dice.below(share - length);
-      range.bytes = Buffer::copy_of(bytes);
-      std::ranges::copy(bytes, model.begin() + static_cast<std::ptrdiff_t>(range.offset));
-    }
-    REQUIRE(edit(std::move(change)).ok());
-  }
-  void resize(std::size_t size) {
-    FileEdit change;
-    change.size = size;
-    model.resize(size);
-    REQUIRE(edit(std::move(change)).ok());
-  }
-  OpenedFile opened() {
-    return run([&](Env&) { return files.open("/f", seconds(1)); }).value();
-  }
-  WriteLog log() {
-    const OpenedFile file = opened();
-    return file.content ? Patches::log_in(*file.content).value_or(WriteLog()) : WriteLog();
-  }
-  void expect_no_leak() {
-    world.run_for(seconds(10));
-    collect_garbage();
-    EXPECT(*fetch("/f") == model);
-    EXPECT_EQ(deep_check().defects, 0);
-    EXPECT_EQ(deep_check().chunks, chunks_of("/f").size());
-    REQUIRE(unlink("/f").ok());
-    run_background_jobs();
-    collect_garbage();
-    EXPECT_EQ(deep_check().chunks, 0);
-  }
-
-  ByteVector model;
-  sim::Dice dice{1};
-};
 
 Task<void> repack_one(FileService& service, char name, Id file, std::string& order) {
   const FileService::RepackLimits everything{64 * kMiB, 1};
@@ -173,28 +117,80 @@ TEST_CASE("an upload continues a series only from the number that the inode list
   EXPECT(add_upload(uploads, late).is(Code::precondition_failed));
 }
 
-TEST_CASE("scattered overwrites go to a write log, which is compacted without a new version") {
+TEST_CASE("scattered overwrites go to a write log, which is compacted for a reader without a new version") {
   LoggedRig rig;
   for (int i = 0; i < 120; ++i) rig.overwrite(16, 2000);
+  rig.world.run_for(std::chrono::minutes(6));
   const OpenedFile before = rig.opened();
+  EXPECT(*rig.fetch("/f") == rig.model);
+  rig.run_background_jobs();
   EXPECT(!rig.log().blocks.empty());
   EXPECT_EQ(before.inode.uploads.size(), 2);
-  EXPECT(*rig.fetch("/f") == rig.model);
   EXPECT_EQ(rig.deep_check().defects, 0);
-  rig.world.run_for(seconds(10));
+  rig.run([&](Env&) { return rig.service.maintain_for_reader(rig.root, "/f", before, true, seconds(1)); });
+  rig.run_background_jobs();
   const Inode after = rig.opened().inode;
   EXPECT(rig.log().empty());
   EXPECT_EQ(after.version, before.inode.version);
   EXPECT(after.etag == before.inode.etag);
   EXPECT(after.attributes == before.inode.attributes);
-  EXPECT_EQ(chunker::sum_records(after.manifest->level, after.manifest->records)->extents, 17 * 4);
+  // Each chunk is fetched once, and the pages between its extents are together in new ones.
+  const std::uint64_t gets = rig.holders.gets;
+  EXPECT(*rig.fetch("/f") == rig.model);
+  EXPECT_LT(rig.holders.gets - gets, 2 * rig.chunks_of("/f").size());
+  rig.expect_no_leak();
+}
+
+TEST_CASE("random pages cost at most five times their bytes in chunks, and twice below a snapshot") {
+  constexpr std::size_t kSize = 8 * kMiB, kPage = 4 * kKiB;
+  // The last ones are too many for edit records.
+  const std::vector<std::pair<std::size_t, Duration>> rates = {{16, seconds(3)}, {16, {}}, {160, seconds(1)}};
+  for (const bool snapshot : {false, true}) {
+    for (const auto& [pages, pause] : rates) {
+      CAPTURE(snapshot);
+      LoggedRig rig(kSize, FilePolicy());
+      if (snapshot) REQUIRE(rig.take_snapshot().ok());
+      // The garbage collector does not run.
+      auto stored = [&rig] {
+        std::size_t bytes = 0;
+        for (const auto& [chunk, copy] : rig.holders.node(1).copies) bytes += copy.stored.size();
+        return bytes;
+      };
+      const std::size_t before = stored();
+      for (std::size_t written = pages * kPage; written <= 5 * kSize / 2; written += pages * kPage) {
+        rig.overwrite(pages, kPage);
+        rig.world.run_for(pause);
+        // Each snapshot keeps what was written before it, apart from the manifest.
+        REQUIRE(stored() - before <= written * (snapshot ? 2 : 5) + written / 20);
+      }
+      EXPECT(*rig.fetch("/f") == rig.model);
+      rig.run_background_jobs();
+      EXPECT_LE(rig.bytes_in_chunks(), kSize * (snapshot ? 3 : 2));
+    }
+  }
+}
+
+TEST_CASE("a few cold pages do not keep the chunks that hot ones have left") {
+  constexpr std::size_t kSize = 8 * kMiB, kPage = 4 * kKiB;
+  LoggedRig rig(kSize, FilePolicy());
+  for (std::size_t round = 0; round < 60; ++round) {
+    FileEdit change;
+    for (std::size_t at = 0; at < kSize; at += 16 * kPage) {
+      const std::size_t offset = at == round * 16 * kPage ? at + 4 * kPage : at;
+      const ByteVector bytes = random_bytes(kPage, round * kSize + at);
+      std::ranges::copy(bytes, rig.model.begin() + static_cast<std::ptrdiff_t>(offset));
+      change.ranges.push_back({offset, Buffer::copy_of(bytes)});
+    }
+    REQUIRE(rig.edit(std::move(change)).ok());
+    rig.world.run_for(seconds(10));
+  }
+  EXPECT_LE(rig.bytes_in_chunks(), kSize * 8 / 5);
   rig.expect_no_leak();
 }
 
 TEST_CASE("a file with a write log can be truncated, punched, extended and copied") {
   LoggedRig rig;
-  for (int i = 0; i < 6; ++i) rig.overwrite(8, 4000);
-  REQUIRE(!rig.log().empty());
+  rig.begin_log();
   rig.resize(9 * kMiB + 5);
   rig.overwrite(3, 100'000);
   rig.resize(12 * kMiB);
@@ -206,21 +202,28 @@ TEST_CASE("a file with a write log can be truncated, punched, extended and copie
   EXPECT_EQ(*rig.run([&](Env&) { return reader.find_hole(0); }), kMiB);
   EXPECT(rig.run([&](Env&) { return reader.find_data(9 * kMiB + 5); }).is(Code::not_found));
   rig.overwrite(2, 100);
-  REQUIRE(!rig.log().empty());
   EXPECT(*rig.fetch("/f") == rig.model);
-  // The copy has the log, but nothing compacts it until it is read after some minutes.
   REQUIRE(rig.copy("/f", "/copy").ok());
   REQUIRE(rig.rename("/copy", "/f").ok());
-  rig.world.run_for(std::chrono::minutes(6));
-  EXPECT(!rig.log().empty());
-  rig.world.run_for(seconds(10));
+  rig.expect_no_leak();
+}
+
+TEST_CASE("a large hole in a file with a write log frees its chunks") {
+  LoggedRig rig;
+  rig.begin_log();
+  FileEdit punch;
+  punch.holes.push_back({kMiB, 8 * kMiB});
+  REQUIRE(rig.edit(punch).ok());
+  std::fill_n(rig.model.begin() + kMiB, 8 * kMiB, 0);
+  rig.run_background_jobs();
   EXPECT(rig.log().empty());
+  EXPECT_EQ(rig.opened().inode.manifest->holes, 8 * kMiB);
   rig.expect_no_leak();
 }
 
 TEST_CASE("a reader that has lost the chunks of its file never takes them for a hole") {
   LoggedRig rig;
-  for (int i = 0; i < 6; ++i) rig.overwrite(8, 4000);
+  rig.begin_log();
   OpenedFile early = rig.opened();
   early.path = "/f";
   const std::vector<SourceRange> all{{.path = "/f", .version = early.inode.version, .length = early.inode.size}};
@@ -232,9 +235,9 @@ TEST_CASE("a reader that has lost the chunks of its file never takes them for a 
   std::size_t at = copy_from(0);
   REQUIRE(!rig.log().empty());
   const FileService::RepackLimits everything{64 * kMiB, 1};
-  REQUIRE(
-      rig.run([&](Env&) { return rig.service.repack(kRootDirectory, "f", early.inode.id, everything, LoopClient()); })
-          .ok());
+  const auto repacked =
+      rig.run([&](Env&) { return rig.service.repack(kRootDirectory, "f", early.inode.id, everything, LoopClient()); });
+  REQUIRE(repacked.ok());
   rig.world.run_for(std::chrono::minutes(1));
   rig.collect_garbage();
 
@@ -272,12 +275,12 @@ TEST_CASE("changes go on during compactions, and wait when the write log is full
   for (std::size_t node = 1; node <= 3; ++node) rig.holders.node(node).delay = milliseconds(20);
   std::set<std::uint64_t> logs;
   for (int i = 0; i < 300; ++i) {
-    rig.overwrite(8, 4000);
+    rig.overwrite(32, 4000);
     if (i % 50 == 49) rig.overwrite(2, 3 * kMiB);
     logs.insert(rig.log().id);
     const Inode inode = rig.opened().inode;
-    // Half the size of the file, and the last change.
-    REQUIRE(inode.manifest->size < inode.size * 3 / 2 + 7 * kMiB);
+    // The file, a full log, and the last change with the edits before it.
+    REQUIRE(inode.manifest->size < 3 * inode.size + 30 * kMiB);
     if (i % 100 == 0) REQUIRE(*rig.fetch("/f") == rig.model);
   }
   EXPECT_GT(logs.size(), 2);
