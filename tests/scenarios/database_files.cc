@@ -1,0 +1,237 @@
+// A database in a mount overwrites and appends pages, and syncs them, so that edit records are folded and write logs
+// compacted all the time. Meanwhile others read the file, copy it and take snapshots of it, and nodes fail. No page is
+// ever older than its last sync, copies and snapshots never change, and in the end nothing is left over.
+#include "base/join_or_cancel.h"
+#include "tests/scenarios/access_keys.h"
+#include "tests/scenarios/deep_check.h"
+#include "tests/scenarios/killed_at_end.h"
+#include "tests/scenarios/silent_client.h"
+#include "tests/scenarios/simulated_mount.h"
+#include "tests/sim/scenario.h"
+
+namespace vnetfs::sim {
+
+namespace {
+
+constexpr std::size_t kDatabasePage = 2 * kKiB, kDatabasePagesMin = 512, kDatabasePagesMax = 1024;
+constexpr Duration kDatabaseTimeout = seconds(30);
+const std::string kDatabasePath = "/db/table";
+
+ByteVector page_of(std::size_t page, std::uint64_t transaction) {
+  ByteVector bytes;
+  Encoder encoder(bytes);
+  for (std::uint64_t word = transaction; bytes.size() < kDatabasePage; word = word * 0x9e3779b97f4a7c15 + page + 1)
+    encoder(word);
+  return bytes;
+}
+
+// Lives outside the world.
+struct Database {
+  // For each page, the last transaction that has written it.
+  using State = std::vector<std::uint64_t>;
+
+  // `before`: what was synced when the read began.
+  void check(const std::string& what, ByteView content, const State& before) {
+    const std::size_t pages = content.size() / kDatabasePage;
+    if (content.size() % kDatabasePage != 0 || pages < before.size() || pages > written.size())
+      return world.violation(FailureKind::safety, what + " has " + std::to_string(content.size()) + " bytes");
+    for (std::size_t page = 0; page < pages; ++page) {
+      const ByteView bytes = content.subspan(page * kDatabasePage, kDatabasePage);
+      const auto transaction = load_le<std::uint64_t>(bytes.data());
+      const bool recent = (page >= before.size() || transaction >= before[page]) && transaction <= written[page];
+      if (!recent || !equal(bytes, page_of(page, transaction)))
+        return world.violation(FailureKind::safety, what + " has a wrong page " + std::to_string(page));
+    }
+    ++reads;
+  }
+  // Only an outage may make a read fail.
+  void check(const std::string& what, const Error& error) {
+    if (error.is(Code::damaged) || error.is(Code::internal) || error.is(Code::too_large) || !disturbed)
+      world.violation(FailureKind::safety, what + ": " + error.to_string());
+  }
+
+  World& world;
+  State synced, written;
+  std::map<std::string, ByteVector> frozen;  // copies and files in snapshots, by path
+  std::uint64_t transactions = 0, reads = 0;
+  std::size_t running = 0;
+  bool disturbed = false, stopping = false;
+};
+
+Task<Result<ByteVector>> fetch_database(FullClient& client, std::string path) {
+  node::MemorySink sink;
+  const node::FetchOptions options;
+  CO_RETURN_IF_ERROR(co_await client.fetcher.fetch(std::move(path), sink, options));
+  co_return sink.take();
+}
+
+Task<Result<node::AccessKeyText>> create_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Database* db) {
+  FullClient client(env, plan, key);
+  CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(60)));
+  const node::Attributes none;
+  CO_RETURN_IF_ERROR(co_await client.names.make_directory("/db", false, none, kDatabaseTimeout));
+  ByteVector content;
+  for (std::size_t page = 0; page < kDatabasePagesMin; ++page)
+    std::ranges::copy(page_of(page, 0), std::back_inserter(content));
+  db->synced = db->written = Database::State(kDatabasePagesMin);
+  node::MemorySource source(content);
+  const node::StoreOptions options;
+  CO_RETURN_IF_ERROR(co_await client.storer.store(kDatabasePath, source, options));
+  auto limited = co_await make_key(client, "r:/db");
+  co_await client.session.stop();
+  co_return limited;
+}
+
+Task<Result<SimulatedMount::Descriptor>> open_database(SimulatedMount& mount) {
+  CO_RETURN_IF_ERROR(co_await mount.start());
+  CO_ASSIGN_OR_RETURN(const node::Mount::Entry entry, co_await mount.names().look_up(mount.names().root(), "table"));
+  co_return co_await mount.open(*entry.inode);
+}
+
+// Most are small. Some are checkpoints, which fill several edit records or exceed what these take.
+Task<Status> run_transaction(Env& env, SimulatedMount& mount, SimulatedMount::File& file, Database& db) {
+  const std::uint64_t number = ++db.transactions;
+  const std::size_t pages = 1 + env.random().below(env.random().chance(0.05) ? 400 : 6);
+  for (std::size_t i = 0; i < pages; ++i) {
+    const bool appends = db.written.size() < kDatabasePagesMax && env.random().chance(0.05);
+    if (appends) db.written.push_back(0);
+    const std::size_t page = appends ? db.written.size() - 1 : env.random().below(db.written.size());
+    db.written[page] = number;
+    const node::OpenFiles::WritePosition place{.offset = page * kDatabasePage};
+    for (Status written = Code::busy; !written.ok();) {
+      written = co_await mount.write(file, place, page_of(page, number));
+      if (!written.ok()) db.check("a write", written.error());
+      if (!written.ok()) CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 400));
+    }
+  }
+  for (Status synced = Code::busy; !synced.ok();) {
+    synced = co_await mount.files().sync(file);
+    if (!synced.ok()) db.check("a sync", synced.error());
+    if (!synced.ok()) CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 400));
+  }
+  db.synced = db.written;
+  co_return co_await sleep_up_to(env, 120);
+}
+
+Task<Status> read_through_mount(Env& env, SimulatedMount& mount, SimulatedMount::File& file, Database& db) {
+  const Database::State before = db.synced;
+  const Result<ByteVector> content = co_await mount.read(file);
+  if (content.ok()) db.check("the file in a mount", *content, before);
+  if (!content.ok()) db.check("a read in a mount", content.error());
+  co_return co_await sleep_up_to(env, 1500);
+}
+
+using DatabaseStep = Task<Status> (*)(Env&, SimulatedMount&, SimulatedMount::File&, Database&);
+
+Task<void> use_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Database* db, DatabaseStep step) {
+  ++db->running;
+  node::MountOptions options;
+  options.path = "/db";
+  SimulatedMount mount(env, plan, key, std::move(options));
+  {
+    const auto file = co_await open_database(mount);
+    if (!file.ok()) db->check("opening the file", file.error());
+    for (Status alive; file.ok() && alive.ok() && !db->stopping;) alive = co_await step(env, mount, **file, *db);
+  }
+  co_await mount.stop();
+  --db->running;
+}
+
+// Returns the path of the copy.
+Task<Result<std::string>> freeze_database(Env& env, FullClient& client, bool snapshot) {
+  const std::string name = "n" + std::to_string(env.random().next());
+  if (!snapshot) {
+    CO_RETURN_IF_ERROR(co_await client.names.copy(kDatabasePath, "/" + name, kDatabaseTimeout));
+    co_return "/" + name;
+  }
+  CO_RETURN_IF_ERROR(co_await client.names.create_snapshot("/db", name, kDatabaseTimeout));
+  co_return "/db/.snapshots/" + name + "/table";
+}
+
+Task<void> back_up_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Database* db, bool snapshots) {
+  ++db->running;
+  FullClient client(env, plan, key);
+  for (Status alive = co_await client.session.connect(seconds(60)); alive.ok() && !db->stopping;) {
+    const Database::State before = db->synced;
+    const bool freezes = env.random().chance(0.5), snapshot = snapshots && env.random().chance(0.5);
+    Result<std::string> path = kDatabasePath;
+    if (freezes) path = co_await freeze_database(env, client, snapshot);
+    // A copy needs a moment without a commit.
+    if (!path.ok() && !path.is(Code::busy)) db->check("a copy", path.error());
+    if (path.ok()) {
+      auto content = co_await fetch_database(client, *path);
+      if (content.ok()) db->check(*path, *content, before);
+      if (content.ok() && freezes) db->frozen[*path] = std::move(*content);
+      // The chunks of a replaced version are kept for a limited time.
+      if (!content.ok() && (freezes || !content.is(Code::not_found))) db->check(*path, content.error());
+    }
+    alive = co_await sleep_up_to(env, 4000);
+  }
+  co_await client.session.stop();
+  --db->running;
+}
+
+Task<Status> audit_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Database* db) {
+  FullClient client(env, plan, key);
+  CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(60)));
+  CO_ASSIGN_OR_RETURN(const ByteVector last, co_await fetch_database(client, kDatabasePath));
+  db->check("the file in the end", last, db->synced);
+  for (const auto& copy : db->frozen) {
+    CO_ASSIGN_OR_RETURN(const ByteVector content, co_await fetch_database(client, copy.first));
+    if (content != copy.second) db->world.violation(FailureKind::safety, copy.first + " has changed");
+  }
+  co_await client.session.stop();
+  co_return Status();
+}
+
+void database_files(Run& run) {
+  WorldOptions options;
+  options.buggify_sites = 0.15;
+  World& world = run.make_world(options);
+  Database db{world};
+  KilledAtEnd killed(world);
+  ClusterPlan plan;
+  plan.partitions = 4;
+  plan.reclaim_grace = seconds(20);
+  const node::AccessKeyText key = start_cluster(world, plan);
+  if (world.failure() != FailureKind::none) return;
+  world.run_for(seconds(5));
+  const auto limited = world.run(world.add_machine("creator"), create_database, plan, key, &db);
+  if (!run.expect(limited.ok(), FailureKind::liveness, limited.ok() ? "" : limited.error().to_string())) return;
+  Dice dice = world.dice("database");
+  const node::AccessKeyText reader = dice.one_in(2) ? *limited : key;
+  world.add_machine("database").start(program(use_database, plan, key, &db, &run_transaction));
+  world.add_machine("reader").start(program(use_database, plan, reader, &db, &read_through_mount));
+  world.add_machine("backup").start(program(back_up_database, plan, key, &db, dice.one_in(2)));
+  world.run_for(seconds(10));
+  FaultInjectorOptions faults;
+  faults.machines = {"m1", "m2", "m3"};
+  faults.pause_max = seconds(8);
+  faults.disk_full = 0;
+  db.disturbed = true;
+  run.inject_faults(faults);
+  world.run_for(seconds(40));
+  run.stop_faults();
+  world.run_for(seconds(15));
+  db.stopping = true;
+  world.run_until([&db] { return db.running == 0; }, seconds(300));
+  if (!run.expect(db.running == 0, FailureKind::liveness, "a client does not end")) return;
+  run.measure("transactions", db.transactions);
+  run.measure("reads", db.reads);
+  run.measure("copies", db.frozen.size());
+  run.expect(db.transactions >= 50 && db.reads >= 5, FailureKind::liveness, "the database has made no progress");
+  cut_power_and_restart(world, plan);
+  world.run_for(seconds(90));
+  const Status audited = world.run(world.add_machine("auditor"), audit_database, plan, key, &db);
+  if (!run.expect(audited.ok(), FailureKind::safety, audited.ok() ? "" : audited.error().to_string())) return;
+  const auto report = world.run(world.add_machine("checker"), deep_check, plan, key);
+  if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
+  run.expect(report->sound(), FailureKind::safety, report->findings.empty() ? "" : report->findings.front());
+}
+
+const Registration database_files_registration("database-files", "synced pages survive folding, compaction and faults",
+                                               database_files);
+
+}  // namespace
+
+}  // namespace vnetfs::sim
