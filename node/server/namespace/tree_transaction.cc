@@ -11,6 +11,9 @@ namespace vnetfs::node {
 namespace {
 constexpr unsigned kAttemptsWithoutDelay = 3;
 constexpr Duration kConflictPauseMin = milliseconds(5), kConflictPauseMax = milliseconds(35);
+// A kernel asks for the attributes of each directory in a path, so a dead client must not hold them up. After this time
+// its lease is marked, and further requests do not wait at all.
+constexpr Duration kDirectoryTimesAwaited = kWriteLeaseMarked * 5 / 4;
 }  // namespace
 
 TreeTransaction::TreeTransaction(Tree& tree, Duration timeout)
@@ -220,8 +223,13 @@ Task<Result<Inode>> TreeTransaction::inode_of(Slot slot) {
   }
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(slot.entry.id));
   // Buffered entries have changed its times. A listing does not wait for each of its directories.
-  if (loaded.root.lease && reader && !reader->gives_up && loaded.root.lease->hold != reader->hold) {
-    CO_RETURN_IF_ERROR(co_await await_lease(slot.entry.id, loaded.root.lease));
+  const std::optional<WriteLease> lease = loaded.root.lease;
+  if (lease && !lease->recalled && reader && !reader->gives_up && lease->hold != reader->hold &&
+      tree_.options().leases != nullptr) {
+    const Instant until = std::min(deadline(), tree_.env().now() + kDirectoryTimesAwaited);
+    const FoundLease found = FoundLease::of_directory(slot.entry.id, *lease);
+    const Status ended = co_await tree_.options().leases->await_end(found, until);
+    if (!ended.is(Code::busy) || until == deadline()) CO_RETURN_IF_ERROR(ended);
     CO_ASSIGN_OR_RETURN(loaded, co_await load_header(slot.entry.id));
   }
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded));

@@ -443,6 +443,26 @@ Task<Status> snapshot_stalled_mount(Env&, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> pass_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/leased/below", true, Attributes(), kTimeout));
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_symlink("x", "/leased/old", Attributes(), kTimeout));
+  net::LeaseDirectoryRequest lease;
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kTimeout));
+  lease.directory = "/leased";
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kTimeout));
+  const Instant began = env.now();
+  for (const std::string name : {"old", "below", "old", "below"}) {
+    CO_ASSIGN_OR_RETURN(MountedInode * leased, co_await two.find("leased"));
+    CO_RETURN_IF_ERROR(co_await two.mount.status(*leased));
+    CO_RETURN_IF_ERROR(co_await two.mount.look_up(*leased, name));
+  }
+  EXPECT((env.now() > began + kWriteLeaseMarked && env.now() < began + 2 * kWriteLeaseMarked));
+  // The holder may have this name in its buffer.
+  const auto missing = co_await two.client.names.stat("/leased/new", false, kTimeout);
+  EXPECT((missing.is(Code::not_found) && env.now() > began + kWriteLeaseTrusted));
+  co_return Status();
+}
+
 // The holder does not ask for recalls, as if it could not reach the member that has granted the lease.
 Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   net::LeaseDirectoryRequest lease;
@@ -518,6 +538,10 @@ TEST_CASE("a batch of entries that is repeated after a long outage brings back n
 }
 
 TEST_CASE("a snapshot says that a mount has not stored its files") { MountRig().run(snapshot_stalled_mount); }
+
+TEST_CASE("a mount that does not respond holds up paths through its directory only once, for a second") {
+  MountRig().run(pass_silent_mount);
+}
 
 TEST_CASE("a snapshot waits for a mount that has lost contact with its member") {
   MountRig().run(snapshot_silent_mount);
