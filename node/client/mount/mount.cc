@@ -13,6 +13,12 @@ namespace {
 // is not revoked so soon after it was trusted.
 constexpr Duration kLeasedDirectoryShown = seconds(1);
 
+// With the id of its directory.
+std::pair<Id, std::string> newest_name(const MountedInode& inode) {
+  if (inode.names == nullptr) return {};
+  return {inode.names->directory->id, inode.names->name};
+}
+
 bool is_removed(const MountedInode& inode) { return inode.removed && inode.names == nullptr; }
 
 }  // namespace
@@ -380,6 +386,7 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
     CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
     const bool by_name = !inode.directory() && !inode.file;
     const std::uint64_t shown = inode.shown;
+    const auto name = newest_name(inode);
     version.reset();
     if (strict && (owner || by_name)) version = shown;
     auto set = co_await files_.send_for(inode, request);
@@ -388,7 +395,8 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
       followed.emplace(files_, inode);
       CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
       // The file is where it was, and has no such extended attribute.
-      if (set.is(Code::not_found) && !(*followed)->pinned && (*followed)->inode.version == shown) co_return set;
+      const bool stayed = !(*followed)->pinned && newest_name(inode) == name;
+      if (set.is(Code::not_found) && stayed && (*followed)->inode.version == shown) co_return set;
     } else if (!set.is(Code::precondition_failed)) {
       co_return set;
     }
@@ -421,8 +429,7 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   // The call has named a path, which has got another file meanwhile.
   if (set.id != inode.id) co_return co_await status(inode);
   if (!has_attributes(set)) {
-    CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
-    set = std::move(found.inode);
+    CO_ASSIGN_OR_RETURN(set, co_await request_inode(inode));
   }
   inode.mode = set.attributes.mode;
   inode.gid = set.attributes.gid;
