@@ -1,8 +1,10 @@
 // Programs on three mounts create, rename, remove, look up and list the same names in bursts, so that the mounts buffer
-// files, whole directories and removals under write leases, while nodes and mounts suffer all faults.
+// files, whole directories and removals under write leases, while nodes and mounts suffer all faults. In between, they
+// change names and files by requests that keep these leases.
 //
 // The operations on each directory must be linearizable, each within its call. Only those of a burst whose leases may
 // have been revoked can happen later or never. A file that was closed must have its content for everyone who finds it.
+#include "node/model/schema/departure.h"
 #include "tests/scenarios/check_history.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -34,7 +36,7 @@ struct Bursts {
   std::vector<BurstDirectory> directories{kBurstDirectories};
   std::map<std::uint16_t, Duration> closed;  // by the number of the file
   std::uint16_t files = 0;
-  std::uint64_t buffered = 0, removals = 0, unconfirmed = 0, lost = 0;
+  std::uint64_t buffered = 0, removals = 0, requests = 0, unconfirmed = 0, lost = 0;
   std::size_t silences = 0;  // that are still to come
   std::set<std::string> ended;
   bool stopping = false;
@@ -67,7 +69,7 @@ class Burst {
     co_return Status();
   }
 
-  // Gets it an exclusive one.
+  // Gets it one that covers its files.
   Task<Status> remove_others() {
     removes_ = true;
     for (int removals = 0; removals < 2; ++removals) {
@@ -78,7 +80,11 @@ class Burst {
   }
 
   Task<Status> step() {
-    const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(20);
+    const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(27);
+    if (choice >= 25) return set_mode(name);
+    if (choice == 24) return remove_directory();
+    if (choice == 23) return change(Kind::exchange, name);
+    if (choice >= 20) return bring(choice == 20 ? Kind::put : Kind::create, name);
     if (choice < (removes_ ? 6 : 8)) return create(name);
     if (choice < (removes_ ? 9 : 15)) return look_up(name);
     if (choice < (removes_ ? 10 : 16)) return list();
@@ -174,11 +180,54 @@ class Burst {
       done = co_await names_.remove(*directory_, std::to_string(name), node::RemoveWhat::file);
     } else {
       operation.to = to;
-      done = co_await names_.rename(*directory_, std::to_string(name), *directory_, std::to_string(to),
-                                    node::RenameMode::replace);
+      const auto mode = kind == Kind::exchange ? node::RenameMode::exchange : node::RenameMode::replace;
+      done = co_await names_.rename(*directory_, std::to_string(name), *directory_, std::to_string(to), mode);
     }
     bursts_.removals += directory_->lease && directory_->lease->pending.contains(directory_->lease->barrier);
     co_return end(operation, std::move(done));
+  }
+
+  // Moves a file from the root to the name, or links it.
+  Task<Status> bring(Kind kind, std::size_t name) {
+    node::NewInode made;
+    const std::uint16_t file = ++bursts_.files;
+    const std::string from = "other" + std::to_string(made.uid = file);
+    CO_ASSIGN_OR_RETURN(const node::Mount::Entry entry, co_await names_.make(names_.root(), from, std::move(made)));
+    NameOperation& operation = begin(kind, name);
+    operation.file = file;
+    Status done;
+    if (kind == Kind::put) {
+      done = co_await names_.rename(names_.root(), from, *directory_, std::to_string(name), node::RenameMode::replace);
+    } else if (auto linked = co_await names_.link(*entry.inode, *directory_, std::to_string(name)); !linked.ok()) {
+      done = linked.error();
+    }
+    if (done.is(Code::not_found)) co_return done;
+    bursts_.requests += names_.entries().leases().is_open(*directory_);
+    co_return end(operation, std::move(done));
+  }
+
+  // A removal that the mount buffers afterwards must not name the former version.
+  Task<Status> set_mode(std::size_t name) {
+    auto entry = co_await names_.look_up(*directory_, std::to_string(name));
+    if (!entry.ok()) co_return Status();
+    node::AttributeChange mode;
+    mode.mode = entry->status.mode ^ 1;
+    CO_RETURN_IF_ERROR(co_await names_.set(*entry->inode, std::move(mode), std::nullopt));
+    co_return co_await change(Kind::remove, name);
+  }
+
+  // The request that removes it ends its lease, but not one of another mount.
+  Task<Status> remove_directory() {
+    node::NewInode made;
+    made.type = node::FileType::directory;
+    auto below = co_await names_.look_up(*directory_, "shared");
+    if (below.is(Code::not_found)) below = co_await names_.make(*directory_, "shared", std::move(made));
+    if (!below.ok()) co_return below.error();
+    const std::string name = std::to_string(++bursts_.files);
+    CO_RETURN_IF_ERROR(co_await names_.make(*below->inode, name, node::NewInode()));
+    CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 300));
+    CO_RETURN_IF_ERROR(co_await names_.remove(*below->inode, name, node::RemoveWhat::file));
+    co_return co_await names_.remove(*directory_, "shared", node::RemoveWhat::directory);
   }
 
   NameOperation& begin(Kind kind, std::size_t name) {
@@ -290,6 +339,7 @@ Task<Status> read_bursts(Env& env, ClusterPlan plan, node::AccessKeyText key, Bu
 void check_bursts(Run& run, const Bursts& bursts) {
   run.measure("files buffered", bursts.buffered);
   run.measure("removals and renames buffered", bursts.removals);
+  run.measure("names changed by requests under a lease", bursts.requests);
   run.measure("bursts unconfirmed", bursts.unconfirmed);
   run.measure("entries lost", bursts.lost);
   for (const BurstDirectory& directory : bursts.directories) {
@@ -337,8 +387,8 @@ void directory_leases(Run& run) {
   if (!run.expect(read.ok(), FailureKind::liveness, read.ok() ? "" : read.error().to_string())) return;
   check_bursts(run, bursts);
   if (world.failure() != FailureKind::none) return;
-  // The partitions are read one after the other, while nothing must be released.
-  world.run_for(seconds(20));
+  // The partitions are read one after the other, while nothing must be released. Removed files stay for some time.
+  world.run_for(3 * node::kDepartedKept);
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);
   if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
   run.expect(report->sound(), FailureKind::safety, report->findings.empty() ? "" : report->findings.front());

@@ -11,7 +11,6 @@ node::MountOptions options_to_mount(std::string root) {
   options.path = std::move(root);
   options.timeout = kActorTimeout;
   options.entries.lease_after = 1;
-  options.entries.pause_max = seconds(5);
   options.files.lock_lease_after = 1;
   return options;
 }

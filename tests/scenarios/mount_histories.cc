@@ -429,7 +429,6 @@ Task<void> run_history_mount(Env& env, ClusterPlan plan, node::AccessKeyText key
   node::MountOptions options;
   options.timeout = seconds(5);
   options.entries.lease_after = static_cast<unsigned>(env.random().below(2));
-  options.entries.pause_max = seconds(2);
   options.files.lock_lease_after = static_cast<unsigned>(env.random().below(3));
   SimulatedMount mount(env, plan, key, options);
   MountedMachine here{env, mount, *histories, *machine};

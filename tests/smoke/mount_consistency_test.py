@@ -498,7 +498,9 @@ def beside_waiting(here, there, rounds):
     """A look-up that waits for the write lease of a stopped mount holds up no other name of its directory."""
     processes = mount_processes(os.path.dirname(here))
     waiting = threading.Thread(target=os.stat, args=(there + "/leased",))
-    with open(here + "/leased", "wb", buffering=0) as file:
+    write(here + "/leased", b"")
+    os.listdir(there)  # which ends the lease on the directory
+    with open(here + "/leased", "r+b", buffering=0) as file:
         file.write(b"buffered")
         for process in processes:
             os.kill(process, signal.SIGSTOP)

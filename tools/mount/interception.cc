@@ -227,6 +227,10 @@ bool Interception::may_grant(node::FileUse& use) {
 
 Task<Status> Interception::grant(const Caller& caller, Call& call) {
   revoke(caller.number);
+  // A new file gets its lease when its entry is stored. A small one is better off in the buffer.
+  node::BufferedEntries& entries = server_.files().entries();
+  if (!entries.may_change(caller.use.inode(), caller.use->size()))
+    CO_RETURN_IF_ERROR(co_await entries.store(caller.use.inode()));
   if (!may_grant(caller.use)) co_return Status();
   CO_ASSIGN_OR_RETURN(Permit reservation, co_await open_files_.reserve(caller.use, preload::kAreaBytes));
   const bool uncached = co_await uncache(caller, call.eager != 0);

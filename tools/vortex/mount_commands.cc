@@ -24,8 +24,8 @@ using remote::Remote;
 
 constexpr Duration kSpaceValid = seconds(5), kRelaxedBy = seconds(1);
 constexpr Duration kMountConnectsAgain = milliseconds(250);
-// Files that are created or removed in quick succession, before further ones are buffered.
-constexpr unsigned kBufferedAfter = 8;
+// A single change of a name gains nothing from a lease on its directory.
+constexpr unsigned kDirectoriesLeasedAfter = 2;
 // A single lock, as of a script that must not run twice, gains nothing from a lease.
 constexpr unsigned kLocksLeasedAfter = 3;
 
@@ -140,7 +140,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   files.path = path;
   files.timeout = remote.timeout;
   files.files.lock_lease_after = kLocksLeasedAfter;
-  if (invocation.text("--sync") != "close") files.entries.lease_after = kBufferedAfter;
+  if (invocation.text("--sync") != "close") files.entries.lease_after = kDirectoriesLeasedAfter;
   node::ClientSession session(remote.env, remote.session, remote.files, description_of(directory));
   node::Mount mounted(remote.env, remote.files, remote.names, session, remote.holders, *server, std::move(files));
   TaskGroup tasks(remote.env.loop());

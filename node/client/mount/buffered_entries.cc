@@ -58,7 +58,7 @@ const Inode* BufferedEntries::inode(const MountedInode& inode) const {
 }
 
 Task<Result<const Inode*>> BufferedEntries::look_up(MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(co_await leases_.await_grant(directory));
+  CO_RETURN_IF_ERROR(co_await leases_.await_ready(directory));
   if (!directory.lease) co_return Code::unsupported;
   if (auto buffered = directory.lease->buffered.find(name); buffered != directory.lease->buffered.end()) {
     if (const Inode* known = inode(*buffered->second)) co_return known;
@@ -80,7 +80,7 @@ bool BufferedEntries::is_stuck() const {
 }
 
 Task<Result<bool>> BufferedEntries::await_space(MountedInode& directory, bool for_directory) {
-  CO_RETURN_IF_ERROR(co_await leases_.await_grant(directory));
+  CO_RETURN_IF_ERROR(co_await leases_.await_ready(directory));
   while (leases_.is_open(directory) && !is_stuck()) {
     const bool full = entries_.size() >= kBufferedEntriesMax || bytes_ >= buffered_bytes_max(client_);
     const bool deep = for_directory && (leases_.is_full() || BufferedPath(&directory).levels >= kBufferedLevelsMax);
@@ -139,6 +139,7 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   bytes_ += bytes_of(made.attributes, buffered.content);
   inode_of(inode) = std::move(made);
   lease.buffered.emplace(buffered.name, &inode);
+  ++created_;
   leases_.limit();
   return inode;
 }
@@ -147,7 +148,6 @@ void BufferedEntries::note_change(MountedInode& directory, FileTime now) {
   Attributes& attributes = directory.lease->inode.attributes;
   attributes.modified = attributes.changed = now;
   ++changes_;
-  ++directory.lease->changes;
   leases_.note_used(directory);
 }
 
@@ -186,7 +186,7 @@ const CoveredFile* BufferedEntries::closed_file(MountedInode& directory, const s
 
 Task<Result<bool>> BufferedEntries::change_name(MountedInode& directory, std::string name, std::string to,
                                                 bool may_replace) {
-  if (name == to || (!to.empty() && !check_name(to).ok())) co_return false;
+  if (!directory.lease || name == to || (!to.empty() && !check_name(to).ok())) co_return false;
   // A file that is lost must be stored first: other machines may have it open, and the trash keeps it.
   const std::string lost = to.empty() ? name : to;
   if (directory.lease->exclusive && directory.lease->buffered.contains(lost))

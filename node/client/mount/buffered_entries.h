@@ -2,8 +2,8 @@
 // requires a write lease on their directory, which other clients recall before they could miss them
 // (docs/design/directory-leases.md).
 //
-// Everything else is a request to the cluster: after store() if it concerns such an entry, and after
-// DirectoryLeases::flush() if it changes the names of such a directory.
+// Everything else is a request to the cluster: after store() if it concerns such an entry, after release_name() if it
+// has a name in such a directory, and within a NameRequest if it changes names.
 #pragma once
 
 #include "node/client/mount/directory_leases.h"
@@ -42,6 +42,10 @@ class BufferedEntries {
   // -- storing --
   // Returns when the cluster has the entry, and the inode its final id.
   Task<Status> store(MountedInode& inode);
+  // Returns when it has all changes of this name. The lease does not cover its file from then on.
+  Task<Status> release_name(MountedInode& directory, std::string name);
+  // Returns when it has the new entries of all other directories, which may be the copies of a file that is removed.
+  Task<Status> store_others(MountedInode& directory);
   // Returns when it has the directory and the names in it, or they are lost.
   Task<Status> store_in(MountedInode& directory);
   // The same, but also fails if some were lost since the last call.
@@ -97,7 +101,8 @@ class BufferedEntries {
   std::map<std::uint64_t, EntryPtr> entries_, waiting_;  // by number: all, and those that are not due
   std::uint64_t last_ = 0;                               // number
   std::uint64_t changes_ = 0;
-  std::size_t bytes_ = 0;  // of contents and extended attributes
+  std::size_t created_ = 0;  // entries that are neither removals nor renames
+  std::size_t bytes_ = 0;    // of contents and extended attributes
   std::uint64_t losses_ = 0;
   Status loss_;          // that sync_all() has not reported
   bool timing_ = false;  // store_in_time() is running

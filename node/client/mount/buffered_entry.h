@@ -37,7 +37,7 @@ struct BufferedEntry {
   bool leased = false;  // it was sent while the file had later changes, and gets a write lease
 };
 
-// A file under an exclusive lease.
+// A stored file that the lease of its directory covers.
 struct CoveredFile {
   Inode inode;            // without manifest and uploads
   std::size_t bytes = 0;  // with them
@@ -47,13 +47,13 @@ struct CoveredFile {
 struct DirectoryLease {
   enum class State : std::uint8_t { acquiring, held, returning };
   State state = State::acquiring;
-  bool exclusive = false;
-  Instant used{};     // when it was last asked for, or a name was changed in or below it
-  Instant granted{};  // since then, no other client has changed its names
+  bool exclusive = false;  // it covers files, too
+  Instant used{};          // when it was last asked for, or a name was changed in or below it
+  Instant granted{};       // since then, no other client has changed its names
   Id hold;
   Instant confirmed{};           // when the last request was sent that has found it
   std::optional<Instant> ended;  // since then, no names are changed. It is returned when all is stored
-  unsigned changes = 0;          // that were buffered under it
+  Instant requested{};           // when a request has last changed its names
   net::NewEntryDefaults defaults;
   Inode inode;                   // of the directory, which no other client changes meanwhile
   FileTime stored_modified = 0;  // the time of modification that the cluster has

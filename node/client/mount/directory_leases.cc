@@ -13,17 +13,12 @@ constexpr Duration kDirectoryIdle = seconds(1), kDirectoriesChecked = millisecon
 constexpr std::size_t kLeasesInUseMax = 256, kLeasedDirectoriesMax = 1024;
 // The names in one directory, which is not split below that, and the memory for those in all.
 constexpr std::size_t kLeasedNamesMax = 130'000, kStoredBytesMax = 128 * kMiB, kStoredNameBytes = 96;
-// How long a directory is not leased: after something else than making entries was done with it, and after a refusal.
+// How long a directory is not leased: after its lease was in the way, and after a refusal.
 constexpr Duration kLeasedAgain = seconds(1), kAskedAgain = seconds(30);
-// After an exclusive lease was of no use, the next one waits for this time, which doubles.
-constexpr Duration kWastedPause = milliseconds(30);
-constexpr unsigned kWastedMax = 10;
 // A lease is worth reading so many names for each request that it would have saved so far.
 constexpr unsigned kNamesForRequest = 1000;
-// A program that removes a tree gets a lease at once on directories with so many names.
-constexpr unsigned kNamesWorthLease = 6;
-// Programs wait for each page of a lease for this time, and then go on without it.
-constexpr Duration kGrantAwaited = milliseconds(250);
+// Programs wait for each page of a lease, or for a request under it, for this time. Then they go on without it.
+constexpr Duration kReadyAwaited = milliseconds(250);
 
 }  // namespace
 
@@ -49,6 +44,7 @@ void DirectoryLeases::clear() {
 bool DirectoryLeases::is_held(const MountedInode& directory) const {
   const DirectoryLease* lease = directory.lease.get();
   if (lease == nullptr || lease->state != DirectoryLease::State::held || !session_.valid()) return false;
+  if (directory.name_requests > 0) return false;
   return (directory.buffered && !directory.buffered->sent) || env_.now() < lease->confirmed + kWriteLeaseTrusted;
 }
 
@@ -63,37 +59,35 @@ const Inode* DirectoryLeases::covered(const MountedInode& file) const {
   return found != nullptr && found->inode.id == file.id ? &found->inode : nullptr;
 }
 
-bool DirectoryLeases::is_removing() const {
-  return removals_.count > options_.lease_after && env_.now() < removals_.last + options_.pause_max;
+void DirectoryLeases::uncover(MountedInode& directory, const std::string& name) {
+  if (!directory.lease) return;
+  if (const auto found = directory.lease->stored.find(name); found != directory.lease->stored.end())
+    found->second.reset();
 }
 
 bool DirectoryLeases::is_full() const { return leased_.size() + ending_.size() >= kLeasedDirectoriesMax; }
 
-void DirectoryLeases::note_created(MountedInode& directory, MountedInode& created) {
-  if (options_.lease_after == 0) return;
+Task<Status> DirectoryLeases::prepare(MountedInode& directory, const MountedInode* losing) {
   const Instant now = env_.now();
-  const unsigned creations = directory.creations.add(now, options_.pause_max);
-  if (created.directory()) {
-    // The program goes on in it. A quota that is the reason for a refusal applies there, too.
-    created.creations = {leased_.empty() ? creations : options_.lease_after, now};
-    if (directory.lease_after > now + kLeasedAgain) created.lease_after = directory.lease_after;
-  }
-  const bool wanted = creations >= options_.lease_after + directory.names_seen / kNamesForRequest;
-  if (wanted && now >= directory.lease_after) begin_acquiring(directory, false);
-}
-
-void DirectoryLeases::note_removal(MountedInode& directory) {
-  if (options_.lease_after == 0) return;
-  const Instant now = env_.now();
-  const bool expected = is_removing() && directory.names_seen >= kNamesWorthLease;
-  removals_.add(now, options_.pause_max);
-  const unsigned needed = (expected ? 0 : options_.lease_after) + directory.names_seen / kNamesForRequest;
-  const bool wanted = directory.removals.add(now, options_.pause_max) > needed;
-  if (wanted && now >= directory.exclusive_after) begin_acquiring(directory, true);
+  // A program that alternates between writing a file and removing it, such as a journal, must not block other files.
+  const bool removed_before = std::exchange(removed_last_, losing != nullptr);
+  const bool never_opened = losing != nullptr && !losing->directory() && losing->cached == chunker::Etag();
+  const bool exclusive = never_opened || (removed_last_ && removed_before);
+  if (options_.lease_after == 0 || changes_.add(now, kDirectoryIdle) < options_.lease_after) co_return Status();
+  const DirectoryLease* lease = directory.lease.get();
+  if (lease != nullptr && (lease->exclusive || !exclusive || !is_open(directory))) co_return Status();
+  // Replacing a lease costs a request more than acquiring one.
+  const std::size_t cost =
+      lease != nullptr ? 1 + lease->stored.size() / kNamesForRequest : directory.names_seen / kNamesForRequest;
+  if (directory.changes.add(now, kDirectoryIdle) <= cost || now < directory.lease_after) co_return Status();
+  CO_RETURN_IF_ERROR(co_await await_end(directory));
+  begin_acquiring(directory, exclusive);
+  co_return Status();
 }
 
 void DirectoryLeases::begin_acquiring(MountedInode& directory, bool exclusive) {
-  if (directory.lease || directory.names_seen >= kLeasedNamesMax || is_full() || group_.cancelled()) return;
+  if (directory.lease || directory.name_requests > 0 || directory.names_seen >= kLeasedNamesMax) return;
+  if (is_full() || group_.cancelled()) return;
   DirectoryLease& lease = add(directory);
   lease.hold = env_.random().id();
   lease.exclusive = exclusive;
@@ -128,13 +122,6 @@ void DirectoryLeases::remove(MountedInode& directory) {
   (lease.ended ? ending_ : leased_).erase(lease.place);
   decrease(stored_bytes_, lease.stored_bytes);
   if (lease.granted != Instant()) directory.names_seen = static_cast<unsigned>(lease.stored.size());
-  if (lease.exclusive) {
-    const bool wasted = lease.changes <= options_.lease_after + directory.names_seen / kNamesForRequest;
-    directory.wasted_leases = wasted ? std::min(directory.wasted_leases + 1, kWastedMax) : 0;
-    const Instant again = env_.now() + kWastedPause * ((1 << directory.wasted_leases) - 1);
-    directory.exclusive_after = std::max(directory.exclusive_after, again);
-    directory.removals.count = 0;
-  }
   directory.lease.reset();
   table_.unpin(directory);
   changed_.notify_all();
@@ -165,31 +152,33 @@ Task<void> DirectoryLeases::acquire(MountedInode& directory) {
   auto granted = co_await client_.at<net::LeaseDirectoryResponse>(directory, std::move(request));
   if (!granted.ok()) {
     const bool soon = granted.is(Code::in_use) || may_succeed(granted.error());
-    directory.exclusive_after = directory.lease_after = env_.now() + (soon ? kLeasedAgain : kAskedAgain);
+    directory.lease_after = env_.now() + (soon ? kLeasedAgain : kAskedAgain);
     co_return remove(directory);
   }
+  std::string handle = granted->handle;
   const Status read = co_await read_names(directory, std::move(*granted));
   if (group_.cancelled()) co_return;
   if (!read.ok()) {
     // The next attempt waits until it is worth more names.
     directory.names_seen =
         std::max(directory.names_seen, static_cast<unsigned>(std::min(4 * lease.stored.size(), kLeasedNamesMax - 1)));
-    if (lease.stored.size() >= kLeasedNamesMax)
-      directory.lease_after = directory.exclusive_after = env_.now() + kAskedAgain;
+    if (lease.stored.size() >= kLeasedNamesMax) directory.lease_after = env_.now() + kAskedAgain;
     end(directory);
     lease.state = DirectoryLease::State::returning;
     co_return co_await return_lease(directory);
   }
   lease.state = DirectoryLease::State::held;
   lease.granted = env_.now();
+  directory.changes = Streak();
+  // Only now may requests change what was listed.
+  directory.handle = std::move(handle);
   return_if_done(directory);
   changed_.notify_all();
 }
 
 Task<Status> DirectoryLeases::read_names(MountedInode& directory, net::LeaseDirectoryResponse page) {
   DirectoryLease& lease = *directory.lease;
-  const std::size_t worth =
-      std::size_t(kNamesForRequest) * (lease.exclusive ? directory.removals : directory.creations).count;
+  const std::size_t worth = std::size_t(kNamesForRequest) * directory.changes.count;
   lease.inode = std::move(page.inode);
   lease.stored_modified = lease.inode.attributes.modified;
   lease.defaults = page.defaults;
@@ -205,9 +194,10 @@ Task<Status> DirectoryLeases::read_names(MountedInode& directory, net::LeaseDire
   }
 }
 
-Task<Status> DirectoryLeases::await_grant(MountedInode& directory) {
+Task<Status> DirectoryLeases::await_ready(MountedInode& directory) {
   auto is_awaited = [&](const DirectoryLease& lease) {
-    return lease.state == DirectoryLease::State::acquiring && !lease.ended && env_.now() < lease.used + kGrantAwaited;
+    const bool busy = lease.state == DirectoryLease::State::acquiring || directory.name_requests > 0;
+    return busy && !lease.ended && env_.now() < lease.used + kReadyAwaited;
   };
   while (directory.lease && is_awaited(*directory.lease)) CO_RETURN_IF_ERROR(co_await changed_.notified());
   co_return Status();
@@ -266,10 +256,14 @@ Task<void> DirectoryLeases::return_lease(MountedInode& directory) {
 }
 
 Task<Status> DirectoryLeases::flush(MountedInode& directory) {
+  if (directory.lease && !directory.lease->ended) directory.lease_after = env_.now() + kLeasedAgain;
+  return await_end(directory);
+}
+
+Task<Status> DirectoryLeases::await_end(MountedInode& directory) {
   if (!directory.lease) co_return Status();
   const InodePin stays(table_, directory);
   const std::uint64_t failures = directory.lease->failures;
-  directory.lease_after = env_.now() + kLeasedAgain;
   end(directory);
   // One that is still to be granted has no entries.
   while (directory.lease && directory.lease->ended && directory.lease->state != DirectoryLease::State::acquiring) {
@@ -282,8 +276,18 @@ Task<Status> DirectoryLeases::flush(MountedInode& directory) {
 void DirectoryLeases::recalled(const Id& id) {
   MountedInode* directory = table_.find(id);
   if (directory == nullptr || !directory->lease) return;
-  directory->exclusive_after = directory->lease_after = env_.now() + kLeasedAgain;
+  directory->lease_after = env_.now() + kLeasedAgain;
   end(*directory);
+}
+
+void DirectoryLeases::distrust(MountedInode& directory) {
+  directory.lease->confirmed = Instant() - kWriteLeaseTrusted;
+  recalled(directory.id);
+}
+
+std::optional<LeaseUse> DirectoryLeases::final_use(const MountedInode& directory) const {
+  if (!directory.lease || directory.lease->state != DirectoryLease::State::held) return std::nullopt;
+  return LeaseUse{LeaseStep::end, leases_.held(directory.id).lease};
 }
 
 }  // namespace vnetfs::node

@@ -13,10 +13,8 @@
 namespace vnetfs::node {
 
 struct BufferOptions {
-  // A directory is leased after so many creations, or so many removals, each within `pause_max` after the one before.
-  // 0: never.
+  // From this change of names on, in a series without pauses, each one takes the lease on its directory. 0: never.
   unsigned lease_after = 0;
-  Duration pause_max = milliseconds(250);
   // Entries are stored when programs have changed none for `idle`, and at the latest after `store_after`.
   Duration idle = milliseconds(5), store_after = milliseconds(100);
 };
@@ -32,23 +30,22 @@ class DirectoryLeases {
   Task<void> stop() { return group_.stop(); }
   void clear();
 
-  // True if a lease shows that no other client has changed the directory since it was granted.
+  // True if a lease shows the present state of the directory.
   bool is_held(const MountedInode& directory) const;
   // The same, and its names may be changed.
   bool is_open(const MountedInode& directory) const { return is_held(directory) && !directory.lease->ended; }
-  // Null unless an exclusive lease covers the stored file. Valid until the caller waits for anything.
+  // Null unless a lease covers the stored file. Valid until the caller waits for anything.
   const CoveredFile* covered(const MountedInode& directory, const std::string& name) const;
   const Inode* covered(const MountedInode& file) const;
-  // True if programs remove many files at the moment.
-  bool is_removing() const;
+  // A request may change the file with this name.
+  void uncover(MountedInode& directory, const std::string& name);
   bool is_full() const;
 
-  // After an entry was created by a request. Acquires a lease if more are to be expected.
-  void note_created(MountedInode& directory, MountedInode& created);
-  // Before a stored file is removed or renamed. The same for an exclusive lease.
-  void note_removal(MountedInode& directory);
-  // A request would recall a lease that is being acquired.
-  Task<Status> await_grant(MountedInode& directory);
+  // Before a change of names: begins to acquire a lease if that is likely to pay. `losing`: the inode whose stored name
+  // is removed or replaced, if any. That can be buffered only if the lease covers files.
+  Task<Status> prepare(MountedInode& directory, const MountedInode* losing);
+  // Waits for a short time while the lease is being acquired, or a request is changing the names.
+  Task<Status> await_ready(MountedInode& directory);
   // Gives a buffered directory a lease with the hold and the defaults of the lease above it.
   void inherit(MountedInode& directory, const DirectoryLease& above);
   void note_used(MountedInode& directory);
@@ -60,6 +57,11 @@ class DirectoryLeases {
   void end(MountedInode& directory);
   void end_all();
   void recalled(const Id& directory);
+  // What the lease knows may be wrong. Ends it.
+  void distrust(MountedInode& directory);
+  // For the request that removes the directory together with its lease. Call forget() if it succeeds.
+  std::optional<LeaseUse> final_use(const MountedInode& directory) const;
+  void forget(MountedInode& directory) { leases_.forget(directory.id); }
   // Ends the lease of the directory, if it has one, and waits until it is returned.
   Task<Status> flush(MountedInode& directory);
   void return_if_done(MountedInode& directory);
@@ -72,6 +74,7 @@ class DirectoryLeases {
  private:
   DirectoryLease& add(MountedInode& directory);
   void begin_acquiring(MountedInode& directory, bool exclusive);
+  Task<Status> await_end(MountedInode& directory);
   Task<void> acquire(MountedInode& directory);
   // Takes the first page, and reads the others.
   Task<Status> read_names(MountedInode& directory, net::LeaseDirectoryResponse page);
@@ -89,7 +92,8 @@ class DirectoryLeases {
   // Directories with a lease that has not ended, the least recently used first; and the others.
   std::list<MountedInode*> leased_, ending_;
   std::size_t stored_bytes_ = 0;  // of all leases
-  Streak removals_;               // in all directories
+  Streak changes_;                // in all directories
+  bool removed_last_ = false;     // the last of them has taken a name away
   bool ending_idle_ = false;      // end_idle() is running
   Event changed_;
   TaskGroup group_;

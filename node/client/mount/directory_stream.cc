@@ -56,8 +56,7 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
   if (position == 0) {
     cached_ = directories_.find(directory_.id);
-    // A program that removes a tree does not look at its directories again.
-    if (!cached_ && !entries_.leases().is_removing()) directories_.missed(directory_, DirectoryCache::Miss::listing);
+    if (!cached_) directories_.missed(directory_, DirectoryCache::Miss::listing);
     names_.clear();
     ends_.clear();
     page_ = DetailedListing();

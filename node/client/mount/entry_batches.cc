@@ -27,6 +27,10 @@ void note_failure(DirectoryLease& lease, const Error& error) {
     if (inode->lease) note_failure(*inode->lease, error);
 }
 
+bool concerns(const BufferedEntry& entry, const std::string& name) {
+  return entry.change ? entry.change->name == name || entry.change->to == name : entry.name == name;
+}
+
 // Adds the names that the entry changes, unless a request cannot have it after those that have changed them before.
 bool add_names(std::set<std::string_view>& changed, const BufferedEntry& entry) {
   if (!entry.change) return entry.replaces == 0 || !changed.contains(entry.name);
@@ -107,6 +111,31 @@ Task<Status> BufferedEntries::store(MountedInode& inode) {
   if (!inode.buffered) co_return Status();
   make_due(inode.buffered);
   co_return co_await await(inode.buffered);
+}
+
+Task<Status> BufferedEntries::release_name(MountedInode& directory, std::string name) {
+  leases_.uncover(directory, name);
+  if (!directory.lease || !directory.lease->pending.contains(directory.lease->barrier)) co_return Status();
+  std::map<std::uint64_t, EntryPtr> earlier;
+  for (const auto& [number, entry] : directory.lease->pending)
+    if (entry->is_barrier() && concerns(*entry, name)) earlier.emplace(number, entry);
+  for (const auto& [number, entry] : earlier) make_due(entry);
+  CO_RETURN_IF_ERROR(co_await await_all(std::move(earlier)));
+  leases_.uncover(directory, name);
+  co_return Status();
+}
+
+Task<Status> BufferedEntries::store_others(MountedInode& directory) {
+  if (created_ == (directory.lease ? directory.lease->buffered.size() : 0)) co_return Status();
+  std::map<std::uint64_t, EntryPtr> others;
+  for (const auto& [number, entry] : entries_) {
+    // The removal may be what makes room for them.
+    const bool refused = lacks_space(entry->directory->lease->failure);
+    if (entry->created != nullptr && entry->directory != &directory && !refused) others.emplace(number, entry);
+  }
+  for (const auto& [number, entry] : others) make_due(entry);
+  const Status stored = co_await await_all(std::move(others));
+  co_return !stored.ok() && lacks_space(stored.error()) ? Status() : stored;
 }
 
 Task<Status> BufferedEntries::store_all() {
@@ -302,6 +331,7 @@ void BufferedEntries::remove(EntryPtr entry, Status result) {
   if (entry->change) return;
   MountedInode& inode = *std::exchange(entry->created, nullptr);
   lease.buffered.erase(entry->name);
+  decrease(created_);
   decrease(bytes_, bytes_of(inode_of(inode).attributes, entry->content));
   entry->content = ByteVector();
   inode.buffered.reset();

@@ -71,9 +71,9 @@ struct MountedInode {
   unsigned misses = 0, refusals = 0;  // the latter in a row
   unsigned names_seen = 0;            // how many it had when they were last listed, or a guess
   // What decides when a directory gets a write lease (directory_leases.h), and a file one on its locks (lock_leases.h).
-  unsigned wasted_leases = 0;  // exclusive ones, in a row
-  Streak creations, removals, lockings;
-  Instant lease_after{}, exclusive_after{};
+  Streak changes, lockings;
+  Instant lease_after{};
+  unsigned name_requests = 0;  // in progress, that change the names in it (name_request.h)
   std::unique_ptr<DirectoryLease> lease;
   std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
   std::unique_ptr<OpenFile> file;

@@ -38,6 +38,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       entries_(env, table_, client_, session, leases_, directories_, options_.entries),
       files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
   client_.store_buffered = [this](MountedInode& inode) { return entries_.store(inode); };
+  client_.release_name = std::bind_front(&BufferedEntries::release_name, &entries_);
   client_.returns_directories = options_.files.valid > Duration(0);
   entries_.on_leased = [this](MountedInode& file, Instant confirmed) { files_.leases().adopt(file, confirmed); };
   leases_.store_directories = [this] { return entries_.end_leases(); };
@@ -59,10 +60,11 @@ Task<Status> Mount::start() {
 Task<Status> Mount::stop() {
   client_.files().wait_out_outages(false);
   Status stored = co_await files_.stop();
+  // These requests may have to recall leases on directories.
+  co_await access_times_.stop();
   Status made = co_await entries_.stop();
   if (stored.ok()) stored = std::move(made);
   co_await leases_.stop();
-  co_await access_times_.stop();
   co_await directories_.stop();
   co_return stored;
 }
@@ -122,14 +124,16 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
   if (!found.ok()) co_return found.error();
   Entry entry = tell(directory, name, found->inode);
   MountedInode& inode = *entry.inode;
-  inode.named_at = asked;
+  const bool overtaken = directory.name_requests > 0 || (directory.lease && directory.lease->requested >= asked);
+  inode.named_at = overtaken ? Instant() : asked;
   entry.requested = true;
   entry.plain = found->inode.attributes.xattrs.empty();
   if (found->in_snapshot && !directory.snapshot) {
     inode.snapshot = inode.id;
     inode.lists_snapshots = true;
   }
-  if (inode.directory()) {
+  // The handle that came with a write lease stays.
+  if (inode.directory() && !inode.lease) {
     inode.handle = std::move(found->handle);
     inode.handle_until = env_.now() + kHandleUsed;
   }
@@ -231,6 +235,7 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
                                       bool opens) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   names_.changes(directory);
+  if (!entries_.is_stuck()) CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, nullptr));
   if (directory.lease) {
     NewEntry entry{.name = name,
                    .type = made.type,
@@ -241,6 +246,8 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     if (buffered.ok()) co_return tell(directory, name, created = **buffered);
     if (!buffered.is(Code::unsupported)) co_return buffered.error();
   }
+  NameRequest names(env_, client_, entries_, directory);
+  CO_RETURN_IF_ERROR(co_await names.begin());
   Change change = client_.names().change(client_.timeout());
   const Id provisional = env_.random().id();
   Result<WriteLease> lease = Code::unsupported;
@@ -257,9 +264,7 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     created.attributes = attributes_of(directory, made);
     created.device = made.device;
   }
-  Entry entry = tell(directory, name, created);
-  if (!entries_.is_stuck()) entries_.leases().note_created(directory, *entry.inode);
-  co_return entry;
+  co_return tell(directory, name, created);
 }
 
 Task<Result<Mount::Entry>> Mount::make(MountedInode& directory, std::string name, NewInode made) {

@@ -150,6 +150,7 @@ Task<Result<std::string>> MountClient::name_of(MountedInode& inode) {
 
 Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::string name) {
   CO_ASSIGN_OR_RETURN(std::string path, co_await path_of(directory));
+  if (directory.lease) CO_RETURN_IF_ERROR(co_await release_name(directory, name));
   co_return std::move(path) + '/' + name;
 }
 
@@ -169,10 +170,6 @@ Task<Result<ChangeResult>> MountClient::create(MountedInode& directory, std::str
   FileChange change(std::move(name), op::Store{{}, std::move(attributes), {}}, std::move(how));
   change.options.only_if.absent = true;
   return change_in(directory, std::move(change));
-}
-
-Task<Result<ChangeResult>> MountClient::unlink(MountedInode& directory, std::string name) {
-  return change_in(directory, FileChange(std::move(name), op::Remove(), names_.change(timeout())));
 }
 
 Task<Result<Inode>> MountClient::replace_small(std::string path, ByteVector content, AttributeChange attributes,

@@ -34,11 +34,13 @@ class MountClient {
       : env_(env), table_(table), files_(files), names_(names), root_(std::move(root)), timeout_(timeout) {}
   // Awaited before a request names an inode that is buffered.
   std::function<Task<Status>(MountedInode&)> store_buffered;
+  // Awaited before a request has a name in a directory with a write lease, which it does not recall.
+  std::function<Task<Status>(MountedInode& directory, std::string name)> release_name;
 
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
   Duration timeout() const { return files_.waits_out_outages() ? kUntilAvailable : timeout_; }
-  bool returns_directories = false;  // from create() and unlink()
+  bool returns_directories = false;  // from change_in(), as they were then
 
   // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has
   // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.
@@ -51,9 +53,10 @@ class MountClient {
   // Does not recall this mount's own write lease on the directory.
   Task<Result<DetailedListing>> list(MountedInode& directory, std::string after, std::uint32_t max);
 
-  // Create an empty file, and remove a name of a file. Both return the directory as it was then, if that is known.
+  // The path of the change is a name in the directory.
+  Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
+  // Creates an empty file.
   Task<Result<ChangeResult>> create(MountedInode& directory, std::string name, Attributes attributes, Change change);
-  Task<Result<ChangeResult>> unlink(MountedInode& directory, std::string name);
   // Stores content, mode, owner and times in one step. `too_large` if the directory's policy requires chunks.
   Task<Result<Inode>> replace_small(std::string path, ByteVector content, AttributeChange attributes, Change change);
   // Returns those that are stored inline, or some of them, with their names and without handles.
@@ -76,8 +79,6 @@ class MountClient {
   Task<Result<T>> in(MountedInode& directory, std::string name, Request<T> request);
 
  private:
-  // The path of the change is a name in the directory.
-  Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
   // Does not recall this mount's own write lease on the inode that is `expected`, which may be null.
   Request<LookedUp> asking(const MountedInode* expected, bool content,
                            std::optional<KnownContent> known = std::nullopt);

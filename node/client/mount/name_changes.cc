@@ -6,9 +6,6 @@ namespace vnetfs::node {
 
 namespace {
 
-// After the last creation in a directory, within which a file that is renamed counts as new.
-constexpr Duration kRenamedSoon = milliseconds(250);
-
 // Keeps a file's changes from being stored while its name changes.
 class PausedWriteBack {
  public:
@@ -32,19 +29,22 @@ class PausedWriteBack {
   OpenFiles::Descriptor use_;
 };
 
-// For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
-Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountClient& client, MountedInode* inode) {
+}  // namespace
+
+Task<Result<std::unique_ptr<FileStatus>>> NameChanges::status_after_removal(MountedInode* inode) {
   std::unique_ptr<FileStatus> status;
   if (inode == nullptr || !(inode->directory() || is_special(inode->type))) co_return status;
-  auto found = co_await client.find(*inode, false);
-  if (found.is(Code::stale)) co_return status;
-  if (!found.ok()) co_return found.error();
-  status = std::make_unique<FileStatus>(status_of(found->inode));
+  if (const Inode* leased = entries_.inode(*inode)) {
+    status = std::make_unique<FileStatus>(status_of(*leased));
+  } else {
+    auto found = co_await client_.find(*inode, false);
+    if (found.is(Code::stale)) co_return status;
+    if (!found.ok()) co_return found.error();
+    status = std::make_unique<FileStatus>(status_of(found->inode));
+  }
   --status->links;
   co_return status;
 }
-
-}  // namespace
 
 void NameChanges::changes(MountedInode& directory) {
   DirectoryCache::changes(directory);
@@ -55,10 +55,10 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
   CO_RETURN_IF_ERROR(check_writable(inode));
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
-  directory.creations = Streak();
-  CO_RETURN_IF_ERROR(co_await entries_.leases().flush(directory));
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
+  NameRequest names(env_, client_, entries_, directory);
+  CO_RETURN_IF_ERROR(co_await names.begin());
   changes(directory);
   MountClient::Request<Inode> request = [this, &directory, &name](std::string from) {
     return client_.in<Inode>(directory, name, [this, from](std::string to) {
@@ -72,6 +72,8 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
     answer = co_await request(std::move(from));
   }
   CO_ASSIGN_OR_RETURN(Inode linked, std::move(answer));
+  names.note_name(name, true);
+  co_await names.end(std::nullopt);
   if (!has_attributes(linked)) {
     CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
     linked = std::move(found.inode);
@@ -93,60 +95,64 @@ void NameChanges::name_changed(MountedInode& inode, MountedInode& directory, con
   }
 }
 
-Task<Status> NameChanges::flush_pending(MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(co_await entries_.leases().flush(directory));
-  MountedInode* inode = table_.find(directory, name);
-  if (inode == nullptr) co_return Status();
-  if (inode->directory()) co_return co_await entries_.leases().flush(*inode);
-  co_return co_await files_.leases().await_no_lease(inode);
+Task<Result<std::optional<Inode>>> NameChanges::request(MountedInode& directory, FileChange change) {
+  if (directory.lease) change.return_directory = ReturnDirectory::always;
+  CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.change_in(directory, std::move(change)));
+  co_return std::move(after.directory);
 }
 
 Task<Status> NameChanges::request_remove(MountedInode& directory, std::string name, RemoveWhat what) {
-  if (what == RemoveWhat::file) {
-    CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.unlink(directory, std::move(name)));
-    changed_.add(std::move(after.directory));
-    co_return Status();
-  }
-  MountClient::Request<void> request = [this, what](std::string path) {
-    return client_.names().remove(std::move(path), what, client_.timeout());
-  };
-  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
-}
-
-Task<Status> NameChanges::remove(MountedInode& directory, std::string name, RemoveWhat what) {
-  CO_RETURN_IF_ERROR(check_writable(directory));
-  directory.creations = Streak();
-  Result<bool> buffered = false;
-  if (what == RemoveWhat::file) buffered = co_await change_buffered(directory, name, std::string(), false);
-  if (buffered.ok() && *buffered) co_return Status();
-  if (!buffered.ok() && !lacks_space(buffered.error())) co_return buffered.error();
-  const Status flushed = co_await flush_pending(directory, name);
   MountedInode* inode = table_.find(directory, name);
-  // Removing a stored file makes space for the buffered ones. The request waits until the lease is revoked.
-  const bool frees_space =
-      !flushed.ok() && lacks_space(flushed.error()) && inode != nullptr && !inode->buffered && !inode->directory();
-  if (!frees_space) CO_RETURN_IF_ERROR(flushed);
-  changes(directory);
   // While the request is answered, others may notice that the name is gone.
   const InodePin stays(table_, inode != nullptr ? *inode : table_.root());
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
-  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
+  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(inode));
+  FileChange change(name, op::Remove{what}, client_.names().change(client_.timeout()));
+  std::optional<NameRequest> inside;
+  if (inode != nullptr && inode->directory() && what == RemoveWhat::directory) {
+    CO_RETURN_IF_ERROR(co_await inside.emplace(env_, client_, entries_, *inode).begin());
+    change.options.lease = entries_.leases().final_use(*inode);
+  }
+  NameRequest names(env_, client_, entries_, directory);
+  const Status stored = co_await names.begin();
+  // Removing a stored file makes space for the buffered ones.
+  const bool frees_space =
+      !stored.ok() && lacks_space(stored.error()) && inode != nullptr && !inode->buffered && !inode->directory();
+  if (!frees_space) CO_RETURN_IF_ERROR(stored);
+  changes(directory);
   if (inode != nullptr) changed_.forget(inode->id);
-  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what));
+  const bool ends_lease = change.options.lease.has_value();
+  CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await request(directory, std::move(change)));
+  if (ends_lease) entries_.leases().forget(*inode);
+  if (client_.returns_directories) changed_.add(after);
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
-  if (inode != nullptr) co_await files_.pins().name_gone(*inode);
   if (last) inode->removed = std::move(last);
+  names.note_name(name, false);
+  co_await names.end(std::move(after));
+  if (inode != nullptr) co_await files_.pins().name_gone(*inode);
   co_return Status();
 }
 
-Task<Status> NameChanges::request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                         op::Rename rename) {
+Task<Status> NameChanges::remove(MountedInode& directory, std::string name, RemoveWhat what) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  CO_RETURN_IF_ERROR(co_await entries_.store_others(directory));
+  Result<bool> buffered = false;
+  if (what == RemoveWhat::file) {
+    buffered = co_await change_buffered(directory, name, std::string(), false);
+  } else if (!entries_.is_stuck()) {
+    CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, table_.find(directory, name)));
+  }
+  if (buffered.ok() && *buffered) co_return Status();
+  if (!buffered.ok() && !lacks_space(buffered.error())) co_return buffered.error();
+  co_return co_await request_remove(directory, std::move(name), what);
+}
+
+Task<Result<std::optional<Inode>>> NameChanges::request_rename(MountedInode& directory, std::string name,
+                                                               MountedInode& to_directory, op::Rename rename) {
   CO_ASSIGN_OR_RETURN(rename.to, co_await client_.path_in(to_directory, rename.to));
-  MountClient::Request<void> request = [&](std::string from) {
-    return client_.files().apply_for_status(std::move(from), rename, client_.names().change(client_.timeout()));
-  };
-  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
+  FileChange change(std::move(name), std::move(rename), client_.names().change(client_.timeout()));
+  co_return co_await request(directory, std::move(change));
 }
 
 Task<Result<bool>> NameChanges::change_buffered(MountedInode& directory, std::string name, std::string to,
@@ -155,34 +161,38 @@ Task<Result<bool>> NameChanges::change_buffered(MountedInode& directory, std::st
   if (inode == nullptr || inode->directory()) co_return false;
   const InodePin stays(table_, *inode);
   changes(directory);
-  // Giving new files their final names needs no exclusive lease, which larger files would recall.
-  const bool is_new = inode->buffered || env_.now() < directory.creations.last + kRenamedSoon;
-  const bool only_new = is_new && !to.empty() && table_.find(directory, to) == nullptr;
-  if (!only_new && !entries_.is_stuck()) entries_.leases().note_removal(directory);
+  const MountedInode* losing = table_.find(directory, to);
+  if (losing == nullptr && (to.empty() || !inode->buffered)) losing = inode;
+  if (!entries_.is_stuck()) CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, losing));
   if (!directory.lease) co_return false;
   if (inode->buffered && !to.empty()) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
   co_return co_await entries_.change_name(directory, std::move(name), std::move(to), may_replace);
 }
 
+Task<Status> NameChanges::end_lease_of(MountedInode& directory, std::string name) {
+  MountedInode* inode = table_.find(directory, name);
+  if (inode == nullptr) co_return Status();
+  if (inode->directory()) co_return co_await entries_.leases().flush(*inode);
+  co_return co_await files_.leases().await_no_lease(inode);
+}
+
 Task<Status> NameChanges::flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                                               std::string to_name) {
-  // Such a rename needs no request once the directory is leased.
-  if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
-    directory.creations = to_directory.creations = Streak();
   // Like a file, a tree is durable before it gets its final name. In another directory, a quota may apply to it.
   const MountedInode* moved = table_.find(directory, name);
   if (moved != nullptr && moved->directory()) {
     Task<Status> stored = &directory == &to_directory ? entries_.store_all() : entries_.end_leases();
     CO_RETURN_IF_ERROR(co_await std::move(stored));
   }
-  CO_RETURN_IF_ERROR(co_await flush_pending(directory, std::move(name)));
-  co_return co_await flush_pending(to_directory, std::move(to_name));
+  CO_RETURN_IF_ERROR(co_await end_lease_of(directory, std::move(name)));
+  co_return co_await end_lease_of(to_directory, std::move(to_name));
 }
 
 Task<Status> NameChanges::rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                                  std::string to_name, RenameMode mode, std::optional<Attributes> whiteout) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(check_writable(to_directory));
+  if (table_.find(to_directory, to_name) != nullptr) CO_RETURN_IF_ERROR(co_await entries_.store_others(to_directory));
   if (&directory == &to_directory && mode != RenameMode::exchange && !whiteout && !to_name.empty()) {
     CO_ASSIGN_OR_RETURN(const bool done,
                         co_await change_buffered(directory, name, to_name, mode == RenameMode::replace));
@@ -209,22 +219,31 @@ Task<Status> NameChanges::rename(MountedInode& directory, std::string name, Moun
   CO_RETURN_IF_ERROR(co_await losing.hold(other));
   std::unique_ptr<FileStatus> last;
   if (mode == RenameMode::replace) {
-    CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
+    CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(other));
   }
+  NameRequest source(env_, client_, entries_, directory), target(env_, client_, entries_, to_directory);
+  const bool within = &directory == &to_directory;
+  CO_RETURN_IF_ERROR(co_await source.begin());
+  if (!within) CO_RETURN_IF_ERROR(co_await target.begin());
   const op::Rename request{to_name, mode, std::move(whiteout)};
-  Status renamed = co_await request_rename(directory, name, to_directory, request);
+  auto renamed = co_await request_rename(directory, name, to_directory, request);
   if (renamed.is(Code::expired)) {
     to_directory.handle.clear();
     renamed = co_await request_rename(directory, name, to_directory, request);
   }
-  CO_RETURN_IF_ERROR(std::move(renamed));
-  if (same) co_return Status();
-  if (table_.find(directory, name) == from) table_.remove(directory, name);
-  if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
-  if (from != nullptr) name_changed(*from, to_directory, to_name);
-  if (exchange && other != nullptr) name_changed(*other, directory, name);
+  CO_RETURN_IF_ERROR(renamed);
+  if (!same) {
+    if (table_.find(directory, name) == from) table_.remove(directory, name);
+    if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
+    if (from != nullptr) name_changed(*from, to_directory, to_name);
+    if (exchange && other != nullptr) name_changed(*other, directory, name);
+    if (last) other->removed = std::move(last);
+  }
+  target.note_name(to_name, true);
+  co_await source.look_up(name);
+  co_await source.end(std::move(*renamed));
+  if (!within) co_await target.end(std::nullopt);
   if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other);
-  if (last) other->removed = std::move(last);
   co_return Status();
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "node/client/mount/changed_directories.h"
+#include "node/client/mount/name_request.h"
 #include "node/client/mount/open_files.h"
 
 namespace vnetfs::node {
@@ -23,14 +24,19 @@ class NameChanges {
   void changes(MountedInode& directory);
 
  private:
-  // As BufferedEntries::change_name(), in any directory. Has it leased if such changes are frequent.
+  // As BufferedEntries::change_name(), in any directory.
   Task<Result<bool>> change_buffered(MountedInode& directory, std::string name, std::string to, bool may_replace);
-  // Before a request that removes or moves this name, or moves another one to it.
-  Task<Status> flush_pending(MountedInode& directory, std::string name);
+  // Before a request that moves this name, or moves another one to it.
+  Task<Status> end_lease_of(MountedInode& directory, std::string name);
   Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                                    std::string to_name);
-  Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory, op::Rename rename);
+  // Returns the directory as it is afterwards, if that is known and needed.
+  Task<Result<std::optional<Inode>>> request(MountedInode& directory, FileChange change);
+  Task<Result<std::optional<Inode>>> request_rename(MountedInode& directory, std::string name,
+                                                    MountedInode& to_directory, op::Rename rename);
   Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what);
+  // For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
+  Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountedInode* inode);
   // After the inode has got this name in place of another one.
   void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
 

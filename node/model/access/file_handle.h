@@ -23,7 +23,9 @@ struct FileHandle {
   std::int64_t expires = 0;  // wall time, nanoseconds since 1970
   // If set, changes require this hold of locks on the file (node/model/schema/session.h).
   std::optional<Id> lock_hold;
-  VORTEX_FIELDS(id, parent, directory, path, expires, lock_hold)
+  // If set, requests do not recall the write lease with this hold on the directory, or on that of the file.
+  std::optional<Id> directory_hold;
+  VORTEX_FIELDS(id, parent, directory, path, expires, lock_hold, directory_hold)
 };
 
 // After this time the path must be looked up again: a directory may have been moved to where the client has no access.

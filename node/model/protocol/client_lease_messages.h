@@ -107,7 +107,8 @@ struct LeaseDirectoryResponse {
   std::vector<LeasedName> names;
   bool more = false;
   NewEntryDefaults defaults;
-  VORTEX_FIELDS(inode, names, more, defaults)
+  std::string handle;  // of the directory; requests through it do not recall this lease
+  VORTEX_FIELDS(inode, names, more, defaults, handle)
 };
 
 // Returns when the clients of this member have stored the entries that they had buffered, or have not done so in time.

@@ -129,6 +129,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_RETURN_IF_ERROR(co_await directory.list(std::move(request.after), response));
   if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
+  response.handle = names.handle_under_lease(caller, found, request.hold);
   // The listing has read the settings of the directory after the grant.
   if (const auto& own = response.inode.settings; own && own->inline_max)
     response.defaults.inline_max = std::min(response.defaults.inline_max, *own->inline_max);
@@ -191,7 +192,9 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
     entry.id = added.entries[i].id;
     entry.version = added.entries[i].version;
     if (entry.id.is_zero() || addition.entries[i].type != FileType::directory) continue;
-    entry.handle = names.handle_below(caller, at, addition.entries[i].name, entry.id);
+    Namespace::Base made{entry.id, at.path, at.expires};
+    made.path.names.push_back(addition.entries[i].name);
+    entry.handle = names.handle_under_lease(caller, made, request.hold);
   }
   buffered_.add(added.entries.size() + addition.changes.size());
   co_return response;

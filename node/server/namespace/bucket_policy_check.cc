@@ -8,7 +8,7 @@ namespace vnetfs::node {
 Task<Status> check_leaves_no_policy(Tree& tree, const Resolved& moved, Duration timeout) {
   const std::string path = moved.path.to_string();
   if (!bucket_of_path(path).empty() && !is_bucket_path(path)) co_return Status();
-  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(moved.directory.id, moved.name, timeout));
+  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(moved.directory, moved.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
   const AccessRange range = AccessRange::of_buckets(path);
   for (ByteVector from = range.from.name; !from.empty();) {

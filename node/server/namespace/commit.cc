@@ -3,6 +3,8 @@
 
 #include "dht/partition/key_space.h"
 #include "node/model/ledger/outbox.h"
+#include "node/model/schema/object_names.h"
+#include "node/model/schema/session.h"
 #include "node/server/namespace/change_rules.h"
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
@@ -12,6 +14,30 @@
 namespace vnetfs::node {
 
 namespace {
+
+bool is_directory_lease(const dht::Key& key) {
+  return name_in(key, RecordKind::write_lease) || name_in(key, RecordKind::exclusive_lease);
+}
+
+// Such a directory comes or goes with the change of a file. The holder of a lease would not learn of that.
+bool changes_hidden_directory(const NamespacePlan& plan) {
+  return std::ranges::any_of(plan.writes(), [](const dht::Write& write) {
+    const auto name = name_in(write.key, RecordKind::entry);
+    return name && (as_text(*name) == kVersionsDirectory || as_text(*name) == kEscapedDirectory);
+  });
+}
+
+// Adds the caller's leases on the directories whose names the plan changes. That saves a commit which would find them.
+Task<void> find_own_leases(dht::Records& records, const NamespacePlan& plan, std::map<Id, Id>& holds,
+                           Duration timeout) {
+  for (const ChangeTarget* target : plan.targets()) {
+    const FoundDirectory& directory = target->directory;
+    if (!directory.hold || holds.contains(directory.id)) continue;
+    if (std::ranges::count(plan.writes(), key_of(directory.id, RecordKind::modified), &dht::Write::key) == 0) continue;
+    const auto found = co_await read_lease(records, key_of(directory.id, RecordKind::write_lease), timeout);
+    if (found.ok() && *found && (*found)->lease.hold == directory.hold) holds[directory.id] = *directory.hold;
+  }
+}
 
 // False if the batch may be a transaction.
 bool in_one_partition(const dht::Batch& batch, const TreeOptions& options) {
@@ -80,6 +106,14 @@ Status add_ledger_part(Tree& tree, bool omits_events, RecordedEvents recorded, d
 
 }  // namespace
 
+void TreeTransaction::require_own_leases(dht::Batch& batch) const {
+  for (dht::Condition& condition : batch.conditions) {
+    const auto own = own_leases_.find(condition.key.partition_key);
+    if (own != own_leases_.end() && is_directory_lease(condition.key))
+      condition = {.key = lock_hold_key(own->first, own->second), .must = dht::Must::exist};
+  }
+}
+
 Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, CommitOutcome& outcome) {
   bool drafts = true;
   if (changes_locked_files(plan)) {
@@ -102,6 +136,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
+  require_own_leases(batch);
   const bool is_transaction = !in_one_partition(batch, tree_.options());
   bool may_have_quotas = !tree_.options().trash.partitions;
   auto is_visible = [](const PlannedChange& change) { return change.action != Action::internal; };
@@ -143,6 +178,9 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   // After a split, the new part may not know about an operation that was recorded in the old one: look there first.
   if (asked_ && plan.operation_part().depth > asked_->depth) co_return outcome;
   const Instant begun = tree_.env().now();
+  co_await find_own_leases(records_, plan, own_leases_, left());
+  const bool keeps_leases = !changes_hidden_directory(plan);
+  if (!keeps_leases) own_leases_.clear();
   auto committed = co_await commit_batch(plan, outcome);
   if (!committed.ok()) {
     if (!committed.is(Code::outcome_unknown)) {
@@ -171,10 +209,14 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   if (outcome.found && name_in(outcome.found->key, RecordKind::auditing)) audits = tree_.audit().announced = true;
   if (outcome.found && name_in(outcome.found->key, RecordKind::backlog_full) && !unknown)
     co_return Error(Code::busy, "too many events are waiting for the ledger; see 'vortex doctor'");
-  if (outcome.found && (name_in(outcome.found->key, RecordKind::write_lease) ||
-                        name_in(outcome.found->key, RecordKind::exclusive_lease))) {
+  // The missing record may be the hold of a lease.
+  if (!outcome.found) own_leases_.clear();
+  if (outcome.found && is_directory_lease(outcome.found->key)) {
     CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(outcome.found->value));
-    Status ended = co_await await_lease(outcome.found->key.partition_key, lease);
+    const Id& leased = outcome.found->key.partition_key;
+    for (const ChangeTarget* target : plan.targets())
+      if (keeps_leases && target->directory.id == leased && note_if_own(target->directory, lease)) co_return outcome;
+    Status ended = co_await await_lease(leased, lease);
     if (!ended.ok() && unknown) co_return Code::outcome_unknown;
     CO_RETURN_IF_ERROR(std::move(ended));
   }

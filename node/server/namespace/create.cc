@@ -308,7 +308,7 @@ Task<Status> plan_first_label(TreeTransaction& tx, NamespacePlan& plan, const Ch
   CO_ASSIGN_OR_RETURN(const PlannedName escaped, co_await keeper.find_escaped(ImpliedDirectories::Missing::required));
   if (escaped.has_file()) {
     // Readers look at the natural path first, and would miss an object that moved there.
-    CO_ASSIGN_OR_RETURN(const Slot natural, co_await tx.find(at.directory.id, at.name));
+    CO_ASSIGN_OR_RETURN(const Slot natural, co_await tx.find(at.directory, at.name));
     if (natural.exists()) co_return Code::stale;
     if (change.interface == Interface::objects) co_return Error(Code::is_directory, "the object has its escaped path");
     CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());

@@ -1,6 +1,5 @@
 #include "node/server/namespace/lease_guard.h"
 
-#include "node/model/schema/batch_plan.h"
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/record_codec.h"
 #include "node/model/schema/session.h"
@@ -33,11 +32,7 @@ class LeasedRecord {
   }
 
   void update(BatchPlan& plan, LeaseUpdate update) {
-    if (update == LeaseUpdate::end && of_directory()) {
-      plan.erase(key_);
-      if (inode_.lease->exclusive) plan.erase(key_of(inode_.id, RecordKind::exclusive_lease));
-      return plan.erase(lock_hold_key(inode_.id, inode_.lease->hold));
-    }
+    if (update == LeaseUpdate::end && of_directory()) return erase_directory_lease(plan, inode_.id, *inode_.lease);
     inode_.lease->recalled = true;
     if (update == LeaseUpdate::end) inode_.lease.reset();
     if (of_directory()) {
@@ -111,6 +106,12 @@ Task<Status> update_lease(dht::Records& records, dht::Key record, Id session, st
                           LeaseUpdate update, Duration timeout) {
   CO_RETURN_IF_ERROR(co_await update_with(records, BatchPlan(), std::move(record), session, hold, update, timeout));
   co_return Status();
+}
+
+void erase_directory_lease(BatchPlan& plan, const Id& directory, const WriteLease& lease) {
+  plan.erase(key_of(directory, RecordKind::write_lease));
+  if (lease.exclusive) plan.erase(key_of(directory, RecordKind::exclusive_lease));
+  plan.erase(lock_hold_key(directory, lease.hold));
 }
 
 Task<Status> return_directory_lease(dht::Records& records, Id directory, Id session, Id hold, Duration timeout) {

@@ -5,6 +5,7 @@
 
 #include "dht/records.h"
 #include "node/model/protocol/change.h"
+#include "node/model/schema/batch_plan.h"
 #include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
@@ -55,6 +56,7 @@ enum class LeaseUpdate { mark, end };
 // Does nothing unless the record has a lease of this session and, if one is given, with this hold.
 Task<Status> update_lease(dht::Records& records, dht::Key record, Id session, std::optional<Id> hold,
                           LeaseUpdate update, Duration timeout);
+void erase_directory_lease(BatchPlan& plan, const Id& directory, const WriteLease& lease);
 // Ends that of a directory for its holder, which will not repeat a batch of entries any more.
 Task<Status> return_directory_lease(dht::Records& records, Id directory, Id session, Id hold, Duration timeout);
 

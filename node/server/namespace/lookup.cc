@@ -7,24 +7,25 @@
 
 namespace vnetfs::node {
 
-Task<Result<std::optional<Entry>>> Tree::entry(Id directory, std::string name, Duration timeout) {
+Task<Result<std::optional<Entry>>> Tree::entry(FoundDirectory directory, std::string name, Duration timeout) {
   TreeTransaction tx(*this, timeout);
   CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find(directory, std::move(name)));
   if (!slot.exists()) co_return std::nullopt;
   co_return std::move(slot.entry);
 }
 
-Task<Result<Slot>> Tree::slot(Id directory, std::string name, Duration timeout) {
+Task<Result<Slot>> Tree::slot(FoundDirectory directory, std::string name, Duration timeout) {
   TreeTransaction tx(*this, timeout);
   co_return co_await tx.find(directory, std::move(name));
 }
 
-Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::string> names, Duration timeout) {
+Task<Result<std::vector<Slot>>> Tree::slots(FoundDirectory directory, std::vector<std::string> names,
+                                            Duration timeout) {
   std::vector<Slot> slots;
-  if (names.size() > 1 && options_.paths != nullptr && !parts_.is_split(directory)) {
-    std::vector<PathStep> steps = co_await options_.paths->read_path(directory, names, timeout);
+  if (names.size() > 1 && options_.paths != nullptr && !parts_.is_split(directory.id)) {
+    std::vector<PathStep> steps = co_await options_.paths->read_path(directory.id, names, timeout);
     slots.reserve(steps.size());
-    Id at = directory;
+    Id at = directory.id;
     for (std::size_t i = 0; i < std::min(steps.size(), names.size()); ++i) {
       Slot& slot = slots.emplace_back();
       slot.location = parts_.locate(at, names[i]);
@@ -43,8 +44,8 @@ Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::strin
   co_return slots;
 }
 
-Task<Result<Inode>> Tree::lookup(Id directory, std::string name, Duration timeout, std::optional<Slot> known,
-                                 std::optional<Id> file, std::optional<LeaseReader> reader) {
+Task<Result<Inode>> Tree::lookup(FoundDirectory directory, std::string name, Duration timeout,
+                                 std::optional<Slot> known, std::optional<Id> file, std::optional<LeaseReader> reader) {
   TreeTransaction tx(*this, timeout);
   tx.reader = reader;
   while (true) {
@@ -72,8 +73,9 @@ Task<Result<Id>> Tree::parent(Id directory, Duration timeout) {
   co_return header.value.parent;
 }
 
-Task<Result<SmallFile>> Tree::read_small(Id directory, std::string name, Duration timeout, std::optional<Slot> known,
-                                         std::optional<Id> file, std::optional<LeaseReader> reader) {
+Task<Result<SmallFile>> Tree::read_small(FoundDirectory directory, std::string name, Duration timeout,
+                                         std::optional<Slot> known, std::optional<Id> file,
+                                         std::optional<LeaseReader> reader) {
   TreeTransaction tx(*this, timeout);
   tx.reader = reader;
   std::pair<dht::Key, dht::Version> without_content;

@@ -36,7 +36,7 @@ Task<Result<Inode>> Namespace::stat(Caller caller, std::string path, FollowSymli
   if (at.root()) {
     CO_ASSIGN_OR_RETURN(inode, co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease)));
   } else {
-    CO_ASSIGN_OR_RETURN(inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file,
+    CO_ASSIGN_OR_RETURN(inode, co_await tree_.lookup(at.directory, at.name, timeout, std::move(at.slot), at.file,
                                                      LeaseReader(at.caller.lease)));
     CO_RETURN_IF_ERROR(check_found(at, inode));
   }
@@ -53,12 +53,13 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   if (at.root()) {
     CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease)));
   } else {
-    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot),
-                                                           at.file, LeaseReader(at.caller.lease)));
+    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.lookup(at.directory, at.name, timeout, std::move(at.slot), at.file,
+                                                           LeaseReader(at.caller.lease)));
     CO_RETURN_IF_ERROR(check_found(at, found.inode));
   }
   handle.id = found.inode.id;
   handle.directory = found.inode.type == FileType::directory;
+  if (!handle.directory) handle.directory_hold = at.directory.hold;
   if (handle.directory) CO_RETURN_IF_ERROR(co_await add_applied_policy(tree_, found.inode, timeout));
   // Changes through a handle do not pass the links again.
   const bool gains =
@@ -76,7 +77,7 @@ Task<Result<Id>> Namespace::file_id(Caller caller, std::string path, Permission 
     co_return inode.id;
   }
   if (at.file) co_return *at.file;
-  CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
+  CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory, at.name, timeout));
   if (!entry) co_return Code::not_found;
   co_return entry->id;
 }
@@ -90,12 +91,10 @@ std::string Namespace::handle_under_lock(const Caller& caller, const std::string
   return handles_.issue(std::move(*taken), caller.handle_key());
 }
 
-std::string Namespace::handle_below(const Caller& caller, const Resolved& parent, const std::string& name,
-                                    const Id& id) const {
-  Path path = parent.path;
-  path.names.push_back(name);
-  FileHandle handle{
-      .id = id, .parent = parent.directory.id, .directory = true, .path = path.to_string(), .expires = parent.expires};
+std::string Namespace::handle_under_lease(const Caller& caller, const Base& directory, const Id& hold) const {
+  FileHandle handle{.id = directory.id, .directory = true, .path = directory.path.to_string()};
+  handle.expires = directory.expires;
+  handle.directory_hold = hold;
   return handles_.issue(std::move(handle), caller.handle_key());
 }
 
@@ -117,6 +116,7 @@ Task<Result<std::string>> Namespace::pin_open(Caller caller, std::string path, I
   CO_RETURN_IF_ERROR(co_await tree_.pin_open(at.directory.id, at.name, session, std::move(change), how));
   if (at.file) co_return path;
   FileHandle handle{.id = *file, .parent = at.directory.id, .path = at.path.to_string(), .expires = at.expires};
+  handle.directory_hold = at.directory.hold;
   co_return handles_.issue(std::move(handle), caller.handle_key());
 }
 
@@ -130,7 +130,7 @@ Task<Result<SmallFile>> Namespace::read_small(Caller caller, std::string path, D
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(std::move(caller), std::move(path), Permission::read,
                                                     FollowSymlinks::yes, timeout));
   if (at.root()) co_return Code::is_directory;
-  CO_ASSIGN_OR_RETURN(SmallFile file, co_await tree_.read_small(at.directory.id, at.name, timeout, std::move(at.slot),
+  CO_ASSIGN_OR_RETURN(SmallFile file, co_await tree_.read_small(at.directory, at.name, timeout, std::move(at.slot),
                                                                 at.file, LeaseReader(at.caller.lease)));
   CO_RETURN_IF_ERROR(check_found(at, file.inode));
   co_return file;
@@ -261,7 +261,7 @@ Task<Result<Inode>> Namespace::mkdir_last(Caller caller, std::string path, Attri
   if (found.is(Code::not_found) && right == Permission::read) co_return denied;
   if (!found.ok()) co_return found.error();
   if (found->root()) co_return co_await tree_.directory(kRootDirectory, change.timeout);
-  auto inode = co_await tree_.lookup(found->directory.id, found->name, change.timeout, std::move(found->slot));
+  auto inode = co_await tree_.lookup(found->directory, found->name, change.timeout, std::move(found->slot));
   if (inode.is(Code::not_found) && right == Permission::read) co_return denied;
   if (inode.ok() && inode->type != FileType::directory) co_return Code::not_directory;
   co_return inode;

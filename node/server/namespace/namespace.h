@@ -52,6 +52,7 @@ class Namespace {
   struct Base {
     Id id;
     Path path;
+    std::int64_t expires = 0;  // of the handle through which it was found; 0: the path began at the root
   };
   // All paths begin at this directory, and cannot leave it. Permissions are checked for its path.
   Namespace(Tree& tree, Base base) : tree_(tree), base_(std::move(base)) {}
@@ -83,8 +84,8 @@ class Namespace {
   Task<Result<Id>> file_id(Caller caller, std::string path, Permission right, Duration timeout);
   // A handle for the same file, through which it can be changed only while this hold of locks exists.
   std::string handle_under_lock(const Caller& caller, const std::string& handle, const Id& hold) const;
-  // A handle for the directory with this name and id, in the directory of the handle that `parent` was resolved from.
-  std::string handle_below(const Caller& caller, const Resolved& parent, const std::string& name, const Id& id) const;
+  // A handle for the directory, through which requests do not recall its write lease with this hold.
+  std::string handle_under_lease(const Caller& caller, const Base& directory, const Id& hold) const;
   // Keeps a file for a client session that has it open: it stays when its last name is removed.
   // `path`: its handle, or a path that `file` has or has just lost. Returns a handle.
   Task<Result<std::string>> pin_open(Caller caller, std::string path, Id session, Duration timeout,

@@ -39,14 +39,14 @@ std::invoke_result_t<Function, Namespace&, Caller&, std::string&, Change&, Args&
 
 // A name with a trailing slash must be that of a directory.
 Task<Status> require_directory(Tree& tree, const Resolved& at, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
+  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory, at.name, timeout));
   if (!entry) co_return Code::not_found;
   co_return entry->type == FileType::directory ? Status() : Code::not_directory;
 }
 
 // The error for a name with a trailing slash that is to become something other than a directory.
 Task<Error> missing(Namespace& names, Resolved at, Duration timeout) {
-  auto entry = co_await names.tree().entry(at.directory.id, at.name, timeout);
+  auto entry = co_await names.tree().entry(at.directory, at.name, timeout);
   if (!entry.ok()) co_return entry.error();
   if (entry->has_value()) co_return Code::exists;
   co_return Code::not_found;
@@ -84,7 +84,7 @@ Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std
   if (!from.root() && !from.file) {
     // A missing source is reported before any problem with the target.
     CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
-                        co_await names.tree().entry(from.directory.id, from.name, change.timeout));
+                        co_await names.tree().entry(from.directory, from.name, change.timeout));
     if (!entry) co_return Code::not_found;
     if (from.wants_directory && entry->type != FileType::directory) co_return Code::not_directory;
   }
@@ -312,7 +312,7 @@ Task<Result<Inode>> Namespace::delete_object(Caller caller, std::string path, Ob
 Task<Status> Namespace::remove_implied(Caller caller, std::string path, Change change) {
   CO_ASSIGN_OR_RETURN(const Resolved at, co_await resolve_name(std::move(caller), std::move(path), change.timeout));
   if (at.root() || at.above.empty()) co_return Status();
-  CO_ASSIGN_OR_RETURN(const auto entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
+  CO_ASSIGN_OR_RETURN(const auto entry, co_await tree_.entry(at.directory, at.name, change.timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
   co_return co_await tree_.remove_implied(at.inside(entry->id, kEscapedDirectory), change.timeout);
 }

@@ -158,7 +158,7 @@ Task<Status> plan_content_move(TreeTransaction& tx, NamespacePlan& plan, const I
 }
 
 Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Duration timeout) {
-  auto slot = co_await tree_.slot(file.directory.id, file.name, timeout);
+  auto slot = co_await tree_.slot(file.directory, file.name, timeout);
   if (!slot.ok() && !slot.is(Code::not_found)) co_return slot.error();
   if (slot.ok() && slot->exists() && slot->entry.id == *file.file) {
     file.slot = std::move(*slot);

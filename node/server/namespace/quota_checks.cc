@@ -164,7 +164,7 @@ Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved&
   if (caller.belongs_to_tenant() && above.to_string() == kTenantsDirectory)
     co_return caller.denied("remove or move", at.path);
   if (caller.may(Permission::write, above)) co_return Status();
-  CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
+  CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree.entry(at.directory, at.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
   CO_ASSIGN_OR_RETURN(const DirectorySettings own,
                       co_await tree.ancestors().settings_of(entry->id, Ancestors::Source::cache, timeout));

@@ -35,6 +35,8 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   plan.in_part(slot.location);
   Status planned = co_await plan_deletion(tx, plan, at, slot, change, trash);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
+  if (is_rmdir && change.lease)
+    CO_RETURN_IF_ERROR(co_await tx.plan_lease_end(plan, slot.entry.id, change.lease->lease));
   FileTime now = tx.now();
   plan.modified(slot.location, now);
   plan.operation(slot.location, change, slot.entry.id, 0, now);

@@ -36,6 +36,18 @@ bool may_name_by_id(const Caller& caller, Permission right) {
          (!caller.rights->policy_limits() || caller.rights->administer());
 }
 
+Resolved file_of(const FileHandle& handle, Path path) {
+  Resolved file;
+  file.directory = handle.parent;
+  file.directory.hold = handle.directory_hold;
+  file.name = path.names.back();
+  file.path = std::move(path);
+  file.file = handle.id;
+  file.lock_hold = handle.lock_hold;
+  file.expires = handle.expires;
+  return file;
+}
+
 }  // namespace
 
 // The state of a path resolution: the directories passed, and the components to come. The first directory is the root
@@ -47,6 +59,7 @@ struct Namespace::Walk {
   };
   std::vector<Directory> directories;
   Path base;                      // of the first directory
+  std::optional<Id> hold;         // the same, as in its handle
   std::vector<std::string> todo;  // in reverse order
   unsigned links = 0;
   bool wants_directory = false;
@@ -92,8 +105,10 @@ struct Namespace::Walk {
   }
   // The first directory has no name here: it is the root, or was found by its handle.
   FoundDirectory found(std::size_t i) const {
-    if (i == 0) return directories[0].id;
-    return FoundDirectory(directories[i].id, directories[i - 1].id, directories[i].name);
+    if (i > 0) return FoundDirectory(directories[i].id, directories[i - 1].id, directories[i].name);
+    FoundDirectory first(directories[0].id);
+    first.hold = hold;
+    return first;
   }
   // Up to the directory that contains the last name. Empty unless the walk began at the root.
   std::vector<Id> ids_from_root() const {
@@ -119,7 +134,7 @@ struct Namespace::Walk {
       out.directory = found(directories.size() - 2);
       out.name = directories.back().name;
     } else {
-      out.directory = found(0);
+      out.directory = directories[0].id;
     }
     return out;
   }
@@ -130,7 +145,8 @@ Task<Result<Slot>> Namespace::next_slot(Walk& walk, const std::string& name, Dur
   if (!walk.is_ahead(name)) {
     std::vector<std::string> names(1, name);
     for (auto next = walk.todo.rbegin(); next != walk.todo.rend() && *next != ".."; ++next) names.push_back(*next);
-    CO_ASSIGN_OR_RETURN(walk.ahead, co_await tree_.slots(walk.directories.back().id, std::move(names), timeout));
+    const FoundDirectory reached = walk.found(walk.directories.size() - 1);
+    CO_ASSIGN_OR_RETURN(walk.ahead, co_await tree_.slots(reached, std::move(names), timeout));
     std::ranges::reverse(walk.ahead);
   }
   CHECK_MSG(!walk.ahead.empty(), "even a missing name has a slot");
@@ -221,19 +237,14 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
       if (!rest.empty()) co_return Code::not_directory;
       // Both paths, since the file may have left the directory before that was moved.
       if (!caller.may(right, found) || !caller.may(right, present)) co_return denied(found);
-      Resolved file;
-      file.directory = handle.parent;
-      file.name = found.names.back();
-      file.path = std::move(found);
-      file.file = handle.id;
-      file.lock_hold = handle.lock_hold;
-      file.expires = expires;
+      Resolved file = file_of(handle, std::move(found));
       if (!caller.has_same_rights_everywhere()) CO_RETURN_IF_ERROR(co_await check_in_reach(caller, file, timeout));
       file.caller = std::move(caller);
       co_return file;
     }
     if (rest.empty()) rest = "/";
     walk.begin_at(handle.id, std::move(present));
+    walk.hold = handle.directory_hold;
   } else if (rest.starts_with(kDirectoryIdPrefix)) {
     Path unknown;
     Id directory;
@@ -267,6 +278,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   if (resolved.path.names != whole.names && !caller.may(right, resolved.path)) co_return denied(whole);
   if (walk.links > 0 && !may_follow_to(*caller.rights, right, resolved.path)) co_return denied(whole);
   if (walk.links > 0 && leads_into_upload(whole, resolved.path)) co_return denied(whole);
+  if (resolved.root() && !caller.lease) caller.lease = walk.hold;
   resolved.caller = std::move(caller);
   co_return resolved;
 }
@@ -285,7 +297,7 @@ Task<Result<Resolved>> Namespace::resolve_name(Caller caller, std::string path, 
 
 Task<Status> Namespace::check_reserved(const Resolved& at, Duration timeout) {
   if (at.name != kSnapshotsName) co_return Status();
-  CO_ASSIGN_OR_RETURN(std::optional<Entry> stored, co_await tree_.entry(at.directory.id, at.name, timeout));
+  CO_ASSIGN_OR_RETURN(std::optional<Entry> stored, co_await tree_.entry(at.directory, at.name, timeout));
   if (stored) co_return Status();
   co_return Error(Code::invalid_path, "the name .snapshots is reserved for the snapshots of a directory");
 }
@@ -312,11 +324,11 @@ Task<Result<Namespace::Base>> Namespace::find_directory(Caller caller, std::stri
                                                         Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved resolved,
                       co_await resolve(std::move(caller), std::move(path), right, FollowSymlinks::yes, timeout));
-  Base found{.id = resolved.directory.id, .path = std::move(resolved.path)};
+  Base found{.id = resolved.directory.id, .path = std::move(resolved.path), .expires = resolved.expires};
   if (resolved.root()) co_return found;
   if (resolved.file) co_return Code::not_directory;
   if (!resolved.slot) {
-    CO_ASSIGN_OR_RETURN(resolved.slot, co_await tree_.slot(resolved.directory.id, resolved.name, timeout));
+    CO_ASSIGN_OR_RETURN(resolved.slot, co_await tree_.slot(resolved.directory, resolved.name, timeout));
   }
   if (!resolved.slot->exists()) co_return Code::not_found;
   if (resolved.slot->entry.type != FileType::directory) co_return Code::not_directory;

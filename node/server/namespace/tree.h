@@ -67,19 +67,20 @@ class Tree {
   Task<Status> create_root(Attributes attributes, FilePolicy policy, Duration timeout);
 
   // The entry of the name, if it exists. Cheaper than lookup().
-  Task<Result<std::optional<Entry>>> entry(Id directory, std::string name, Duration timeout);
-  Task<Result<Slot>> slot(Id directory, std::string name, Duration timeout);
+  Task<Result<std::optional<Entry>>> entry(FoundDirectory directory, std::string name, Duration timeout);
+  Task<Result<Slot>> slot(FoundDirectory directory, std::string name, Duration timeout);
   // The slot of the first name, and of those that follow, each in the directory that the one before refers to, as far
   // as they can be read at once.
-  Task<Result<std::vector<Slot>>> slots(Id directory, std::vector<std::string> names, Duration timeout);
+  Task<Result<std::vector<Slot>>> slots(FoundDirectory directory, std::vector<std::string> names, Duration timeout);
   // The inode of the name. `known`: its slot, if the caller has just read it. `file`: the file that had this name; if
   // it has lost it, but has an inode record of its own, that one is returned.
-  Task<Result<Inode>> lookup(Id directory, std::string name, Duration timeout, std::optional<Slot> known = std::nullopt,
-                             std::optional<Id> file = std::nullopt, std::optional<LeaseReader> reader = std::nullopt);
+  Task<Result<Inode>> lookup(FoundDirectory directory, std::string name, Duration timeout,
+                             std::optional<Slot> known = std::nullopt, std::optional<Id> file = std::nullopt,
+                             std::optional<LeaseReader> reader = std::nullopt);
   Task<Result<Inode>> directory(Id id, Duration timeout, std::optional<LeaseReader> reader = std::nullopt);
   Task<Result<Id>> parent(Id directory, Duration timeout);
   // The content record of a file, without its edit records. `stale` for a file that has none.
-  Task<Result<SmallFile>> read_small(Id directory, std::string name, Duration timeout,
+  Task<Result<SmallFile>> read_small(FoundDirectory directory, std::string name, Duration timeout,
                                      std::optional<Slot> known = std::nullopt, std::optional<Id> file = std::nullopt,
                                      std::optional<LeaseReader> reader = std::nullopt);
   // Entries with names greater than `after`, in order. An entry that exists during the whole listing is returned

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/model/schema/last_batch.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/references/stored_record.h"
@@ -30,7 +31,8 @@ Task<Status> TreeTransaction::back_off() {
   co_return co_await backoff_.pause();
 }
 
-Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
+Task<Result<Slot>> TreeTransaction::find(FoundDirectory found, std::string name) {
+  const Id& directory = found.id;
   // What clients had buffered when this call began is stored, or does not concern this name.
   bool recalled = tree_.options().leases == nullptr || name == kSnapshotsName;
   bool inode_is_current = false;  // the same, if the name exists
@@ -59,6 +61,8 @@ Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
       if (recalled || slot.entry.kind != EntryKind::inode || std::exchange(inode_is_current, true)) co_return slot;
     }
     CO_ASSIGN_OR_RETURN(PartState state, co_await parts_.read_part(directory, slot.location.part, left()));
+    // The holder has stored what concerns this name before it sent the request.
+    if (note_if_own(found, state.lease)) co_return slot;
     if (record) {
       if (state.lease && state.lease->exclusive) CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease));
       continue;
@@ -76,19 +80,19 @@ Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
   }
 }
 
-Task<Result<Slot>> TreeTransaction::known_or_found(std::optional<Slot>& known, const Id& directory,
+Task<Result<Slot>> TreeTransaction::known_or_found(std::optional<Slot>& known, const FoundDirectory& directory,
                                                    const std::string& name, const std::optional<Id>& file) {
   if (!known) {
     auto found = co_await find(directory, name);
     if (!file) co_return found;
-    co_return co_await or_nameless(std::move(found), directory, name, file);
+    co_return co_await or_nameless(std::move(found), directory.id, name, file);
   }
   co_return *std::exchange(known, std::nullopt);
 }
 
 Task<Result<Slot>> TreeTransaction::find_to_change(const FoundDirectory& directory, std::string name) {
   while (true) {
-    auto slot = co_await find(directory.id, name);
+    auto slot = co_await find(directory, name);
     if (slot.is(Code::not_found)) co_return removed(directory);
     if (!slot.ok()) co_return slot;
     EntryLocation here = parts_.locate(directory.id, name);
@@ -130,6 +134,22 @@ Task<Status> TreeTransaction::await_lease(Id directory, std::optional<WriteLease
     ended = co_await tree_.options().leases->await_end(FoundLease::of_directory(directory, *lease), deadline());
   if (ended.is(Code::busy)) co_return Error(Code::busy, "another client has not stored its files in the directory yet");
   co_return ended;
+}
+
+bool TreeTransaction::note_if_own(const FoundDirectory& directory, const std::optional<WriteLease>& lease) {
+  if (!lease || lease->hold != directory.hold) return false;
+  own_leases_[directory.id] = lease->hold;
+  return true;
+}
+
+Task<Status> TreeTransaction::plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own) {
+  const dht::Key key = key_of(directory, RecordKind::write_lease);
+  CO_ASSIGN_OR_RETURN(const std::optional<FoundLease> found, co_await read_lease(records_, key, left()));
+  if (!found || !found->lease.is(own)) co_return Status();
+  plan.erase(last_batch_key(directory, own.hold));
+  own_leases_[directory] = own.hold;
+  erase_directory_lease(plan, directory, found->lease);
+  co_return Status();
 }
 
 Task<Status> TreeTransaction::require_unleased(const LoadedInode& loaded) {

@@ -43,9 +43,9 @@ class TreeTransaction {
   Task<Status> back_off();
 
   // `not_found` when there is no such directory.
-  Task<Result<Slot>> find(Id directory, std::string name);
-  Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const Id& directory, const std::string& name,
-                                    const std::optional<Id>& file);
+  Task<Result<Slot>> find(FoundDirectory directory, std::string name);
+  Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const FoundDirectory& directory,
+                                    const std::string& name, const std::optional<Id>& file);
   Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name);
   // Like find_to_change(), but also finds a file that has lost this name and has an inode record of its own.
   Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file);
@@ -59,6 +59,8 @@ class TreeTransaction {
   Task<Result<Inheritance>> inheritance(EntryLocation& location);
   // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
   Task<Status> await_lease(Id directory, std::optional<WriteLease> lease);
+  // Adds the end of the caller's own write lease on the directory to the plan, if it still has that.
+  Task<Status> plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own);
   // The names of a file must not change while it has a write lease. Waits until that has ended, and then fails with
   // `stale`.
   Task<Status> require_unleased(const LoadedInode& loaded);
@@ -97,6 +99,9 @@ class TreeTransaction {
   Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory);
   // Loads the header of the directory, and sets `part` to the version that the header of the part had at that time.
   Task<Result<LoadedHeader>> load_with_part(const EntryLocation& location, dht::Version& part);
+  // Returns true if this is the caller's own lease. Then commits require that lease instead of none.
+  bool note_if_own(const FoundDirectory& directory, const std::optional<WriteLease>& lease);
+  void require_own_leases(dht::Batch& batch) const;
   Task<Result<dht::Commit>> commit_batch(NamespacePlan& plan, CommitOutcome& outcome);
 
   Tree& tree_;
@@ -104,7 +109,8 @@ class TreeTransaction {
   DirectoryParts& parts_;
   Backoff backoff_;
   unsigned retries_ = 0;
-  std::optional<Part> asked_;  // this part and its parents have no record of the operation
+  std::map<Id, Id> own_leases_;  // their holds, by directory
+  std::optional<Part> asked_;    // this part and its parents have no record of the operation
 };
 
 // Creating and removing entries changes a directory's modification time, which its parts record, so that concurrent

@@ -88,14 +88,14 @@ Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& ca
   Tree& tree = place.names->tree();
   CopySource source;
   const LeaseReader reader;
-  auto small = co_await tree.read_small(at.directory.id, at.name, timeout, std::move(at.slot), std::nullopt, reader);
+  auto small = co_await tree.read_small(at.directory, at.name, timeout, std::move(at.slot), std::nullopt, reader);
   if (small.ok()) {
     source.inode = std::move(small->inode);
     source.content = std::move(small->bytes);
     CO_RETURN_IF_ERROR(co_await add_edits_for(caller, tree, source.inode, source.content, timeout));
   } else {
     if (!small.is(Code::stale)) co_return small.error();
-    CO_ASSIGN_OR_RETURN(source.inode, co_await tree.lookup(at.directory.id, at.name, timeout));
+    CO_ASSIGN_OR_RETURN(source.inode, co_await tree.lookup(at.directory, at.name, timeout));
   }
   const bool other = at.file && source.inode.id != *at.file;
   if (other) co_return Error(Code::not_found, "the file was moved, removed or replaced");

@@ -167,8 +167,8 @@ bool FileService::Edit::fits_edit_records(const Inode& file) const {
 }
 
 Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
-  const Id directory = target_.directory.id;
-  CO_ASSIGN_OR_RETURN(small_max_, co_await service_.inline_limits().max(directory, target_.name, left()));
+  const FoundDirectory& directory = target_.directory;
+  CO_ASSIGN_OR_RETURN(small_max_, co_await service_.inline_limits().max(directory.id, target_.name, left()));
   if (at.slot && at.slot->entry.inode && at.slot->entry.inode->small()) {
     auto small = co_await tree_.read_small(directory, target_.name, left(), std::exchange(at.slot, std::nullopt));
     if (small.ok() && !small->inode.edits) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};

@@ -280,7 +280,7 @@ Task<Result<net::IdentifyFileResponse>> identify_file(Namespace* names, LeaderOf
   net::IdentifyFileResponse response{.file = at->directory.id};
   if (!at->root()) {
     if (!at->slot) {
-      CO_ASSIGN_OR_RETURN(at->slot, co_await names->tree().slot(at->directory.id, at->name, timeout));
+      CO_ASSIGN_OR_RETURN(at->slot, co_await names->tree().slot(at->directory, at->name, timeout));
     }
     if (!at->slot->exists()) co_return Code::not_found;
     response.file = at->slot->entry.id;

@@ -1,7 +1,8 @@
-// Removals and renames under exclusive leases on directories. In the simulator, only what needs no request takes no
+// Removals and renames under leases that cover files. In the simulator, only what needs no request takes no
 // time.
 #include "dht/partition/key_space.h"
 #include "node/model/protocol/client_lease_messages.h"
+#include "node/model/schema/object_names.h"
 #include "tests/unit/node/mount_rig.h"
 
 namespace vnetfs::node {
@@ -37,7 +38,8 @@ struct RemovingKernel {
     options.entries.idle = options.entries.store_after = seconds(10);
     return options;
   }
-  RemovingKernel(Env& env, const MountedCluster& cluster) : kernel(env, cluster, options()), mount(kernel.mount) {}
+  RemovingKernel(Env& env, const MountedCluster& cluster, MountOptions how = options())
+      : kernel(env, cluster, std::move(how)), mount(kernel.mount) {}
 
   Task<Status> remove(std::string name) {
     CO_RETURN_IF_ERROR(co_await kernel.find(name));
@@ -58,7 +60,7 @@ struct RemovingKernel {
   Mount& mount;
 };
 
-// The root has the files a to d, with their names as contents, and an exclusive lease.
+// The root has the files a to d, with their names as contents, and a lease that covers them.
 template <Task<Status> (*test)(Env&, RemovingKernel&, FakeKernel&)>
 Task<Status> with_exclusive(Env& env, MountedCluster cluster) {
   RemovingKernel one(env, cluster);
@@ -168,6 +170,96 @@ Task<Status> remove_after_revocation(Env& env, RemovingKernel& one, FakeKernel& 
   co_return Status();
 }
 
+Task<Status> expect_lease_kept(RemovingKernel& one, Id hold) {
+  const MountedInode& root = one.mount.root();
+  EXPECT((one.mount.entries().leases().is_open(root) && root.lease->hold == hold));
+  CO_RETURN_IF_ERROR(co_await one.mount.sync(one.mount.root()));
+  co_return Status();
+}
+
+Task<Status> change_covered_files(Env&, RemovingKernel& one, FakeKernel& two) {
+  const Id hold = one.mount.root().lease->hold;
+  CO_RETURN_IF_ERROR(co_await one.rename("a", "e"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.kernel.open("e"));
+  CO_RETURN_IF_ERROR(co_await one.kernel.write(*file, 1, std::string(5000, 'x')));
+  CO_RETURN_IF_ERROR(co_await one.kernel.store(*file));
+  file.reset();
+  CO_ASSIGN_OR_RETURN(MountedInode * other, co_await one.kernel.find("b"));
+  AttributeChange change;
+  change.mode = 0600;
+  CO_RETURN_IF_ERROR(co_await one.mount.set(*other, change, std::nullopt));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry changed, co_await one.mount.look_up(one.mount.root(), "b"));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry written, co_await one.mount.look_up(one.mount.root(), "e"));
+  EXPECT((changed.status.mode == 0600 && written.status.size == 5001));
+  CO_RETURN_IF_ERROR(co_await one.remove("b"));
+  CO_RETURN_IF_ERROR(co_await one.remove("e"));
+  CO_RETURN_IF_ERROR(co_await expect_lease_kept(one, hold));
+  CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
+  EXPECT_EQ(all, "c=c d=d ");
+  co_return Status();
+}
+
+Task<Status> change_names_by_request(Env& env, RemovingKernel& one, FakeKernel& two) {
+  MountedInode& root = one.mount.root();
+  const Id hold = root.lease->hold;
+  CO_RETURN_IF_ERROR(co_await one.remove("b"));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.kernel.find("a"));
+  CO_RETURN_IF_ERROR(co_await one.mount.link(*file, root, "b"));
+  // This changes nothing.
+  CO_RETURN_IF_ERROR(co_await one.rename("a", "b"));
+  CO_RETURN_IF_ERROR(co_await one.mount.rename(root, "c", root, "d", RenameMode::exchange));
+  CO_RETURN_IF_ERROR(co_await one.rename("a", "e"));
+  CO_RETURN_IF_ERROR(co_await one.kernel.find("b"));
+  const Instant began = env.now();
+  const auto gone = co_await one.kernel.find("a");
+  CO_ASSIGN_OR_RETURN(const FileStatus shown, co_await one.mount.status(root));
+  EXPECT((gone.is(Code::not_found) && env.now() == began));
+  CO_RETURN_IF_ERROR(co_await expect_lease_kept(one, hold));
+  CO_ASSIGN_OR_RETURN(const Inode stored, co_await two.client.names.stat("/", false, kRemovalTimeout));
+  EXPECT_EQ(shown.modified, stored.attributes.modified);
+  CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
+  EXPECT_EQ(all, "b=a c=d d=c e=a ");
+  co_return Status();
+}
+
+Task<Status> keep_version(Env& env, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/bucket", false, Attributes(), kRemovalTimeout));
+  DirectorySettings settings;
+  settings.versioning = Versioning::enabled;
+  CO_RETURN_IF_ERROR(
+      co_await two.client.names.change_settings("/bucket", SettingsChange::of(settings), kRemovalTimeout));
+  CO_RETURN_IF_ERROR(co_await store_text(two, "/bucket/object", "text"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  CO_ASSIGN_OR_RETURN(MountedInode * bucket, co_await one.kernel.find("bucket"));
+  CO_RETURN_IF_ERROR(co_await one.mount.make(*bucket, "new", NewInode()));
+  EXPECT(bucket->lease != nullptr);
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(*bucket, "object", RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await one.mount.look_up(*bucket, std::string(kVersionsDirectory)));
+  co_return Status();
+}
+
+Task<Status> use_former_handle(Env& env, RemovingKernel& one, FakeKernel& two) {
+  const std::string former = one.mount.root().handle;
+  CO_RETURN_IF_ERROR(co_await stored_files(two));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  CO_RETURN_IF_ERROR(co_await one.put("new", "buffered"));
+  EXPECT(!one.mount.root().lease->pending.empty());
+  const auto made = co_await two.client.names.make_symlink("a", former + "/new", Attributes(), kRemovalTimeout);
+  EXPECT(made.is(Code::exists));
+  co_return Status();
+}
+
+Task<Status> store_copy_elsewhere(Env&, RemovingKernel& one, FakeKernel&) {
+  NewInode made;
+  made.type = FileType::directory;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry other, co_await one.mount.make(one.mount.root(), "other", made));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry copy, co_await one.mount.make(*other.inode, "copy", NewInode()));
+  EXPECT(copy.inode->buffered != nullptr);
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  EXPECT(copy.inode->buffered == nullptr);
+  co_return Status();
+}
+
 // As gzip does.
 Task<Status> store_copy_first(Env&, RemovingKernel& one, FakeKernel&) {
   CO_RETURN_IF_ERROR(co_await one.put("copy", "a"));
@@ -194,7 +286,9 @@ Task<Status> send_hostile_changes(Env&, FakeKernel& kernel) {
 
 // The first one is a request, and the others are buffered.
 Task<Status> create_near(Env& env, MountedCluster cluster) {
-  RemovingKernel one(env, cluster);
+  MountOptions options = RemovingKernel::options();
+  options.entries.lease_after = 2;
+  RemovingKernel one(env, cluster, std::move(options));
   CO_RETURN_IF_ERROR(co_await one.kernel.start());
   for (int i = 0; i < 10; ++i) CO_RETURN_IF_ERROR(co_await one.put(std::to_string(i), "text"));
   CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await one.kernel.client.names.list("/", "", 100, kRemovalTimeout));
@@ -234,6 +328,23 @@ TEST_CASE("after a revocation, only files that no other client has changed are r
 
 TEST_CASE("a removal is stored after what preceded it, and before what followed") {
   MountRig().run(with_exclusive<store_copy_first>);
+}
+
+TEST_CASE("a file is removed after the new files of other directories are stored") {
+  MountRig().run(with_exclusive<store_copy_elsewhere>);
+}
+
+TEST_CASE("the requests of a mount keep its lease on their directory, which then shows what they have changed") {
+  MountRig().run(with_exclusive<change_covered_files>);
+  MountRig().run(with_exclusive<change_names_by_request>);
+}
+
+TEST_CASE("a mount finds the directory of versions that its request has made") {
+  MountRig().run(with_exclusive<keep_version>);
+}
+
+TEST_CASE("the handle of a lease that has ended does not pass the next one") {
+  MountRig().run(with_exclusive<use_former_handle>);
 }
 
 TEST_CASE("a member checks the removals and renames that a client has buffered") {
