@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/deadline.h"
 #include "base/decrease.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/protocol/cached_directories.h"
@@ -16,6 +17,8 @@ constexpr std::size_t kCachedBytesMax = 48 * kMiB, kDirectoryBytesMax = 256 * kM
 constexpr std::size_t kNamesForMiss = 64, kNamesAlwaysRead = 20'000;
 constexpr std::size_t kDirectoriesAtOnce = 8, kReadingMax = 4096;
 constexpr Duration kReadTimeout = seconds(5);
+// How long programs wait for that, and how long after a listing the next one is expected.
+constexpr Duration kReadAwaited = milliseconds(100), kWalkPause = seconds(1);
 // A directory is read after so many misses, each of them within this time after the one before.
 constexpr unsigned kMissesMin = 8;
 constexpr Duration kMissesForgotten = std::chrono::minutes(5);
@@ -121,6 +124,26 @@ void DirectoryCache::missed(MountedInode& directory, Miss what) {
   if (directory.misses >= kMissesMin && is_worth_reading(directory, directory.names_seen)) begin_reading(directory);
 }
 
+Task<void> DirectoryCache::prepare_listing(MountedInode& directory) {
+  if (!find(directory.id)) {
+    missed(directory, Miss::listing);
+    (void)(co_await with_timeout<void>(env_, kReadAwaited, await_reading(directory.id))).ok();
+  }
+  listing_expected_until_ = env_.now() + kWalkPause;
+}
+
+Task<void> DirectoryCache::read_expected(MountedInode& directory) {
+  listing_expected_until_ = Instant();
+  if (find(directory.id) || !is_worth_reading(directory, directory.names_seen)) co_return;
+  begin_reading(directory);
+  (void)(co_await with_timeout<void>(env_, kReadAwaited, await_reading(directory.id))).ok();
+}
+
+Task<Status> DirectoryCache::await_reading(Id directory) {
+  while (reading_.contains(directory)) CO_RETURN_IF_ERROR(co_await read_.notified());
+  co_return Status();
+}
+
 Task<void> DirectoryCache::stop_reading(Id directory) {
   bool woken = true;
   for (auto reading = reading_.find(directory); woken && reading != reading_.end();
@@ -177,13 +200,17 @@ Task<Status> DirectoryCache::read_entries(MountedInode& directory, CachedDirecto
   };
   while (true) {
     if (reading_.at(into.id)) co_return Error(Code::busy, "the directory has changed");
-    CO_ASSIGN_OR_RETURN(net::CacheDirectoryResponse response,
-                        co_await client_.at<net::CacheDirectoryResponse>(directory, request));
+    // The response has the handle, which saves a look-up.
+    const MountedName* name = directory.directory() && directory.handle.empty() ? directory.names : nullptr;
+    const InodePin stays(table_, name != nullptr ? *name->directory : directory);
+    auto asking = name != nullptr ? client_.in(*name->directory, name->name, request) : client_.at(directory, request);
+    CO_ASSIGN_OR_RETURN(net::CacheDirectoryResponse response, co_await std::move(asking));
     if (!response.granted) co_return Error(Code::busy, "the directory is changed too often");
     if (after.empty()) {
       into.inode = std::move(response.directory);
       // Recalls would name the other directory.
       if (into.inode.id != into.id) co_return Error(Code::stale, "another directory has taken its place");
+      if (name != nullptr) MountClient::note_handle(directory, std::move(response.handle), into.read);
     }
     const DetailedListing& page = response.page;
     into.append(page.entries);

@@ -54,6 +54,11 @@ class DirectoryCache {
   // Notes that a request was necessary because the attributes of the inode are not cached. A file with a record of its
   // own is kept by itself.
   void missed(MountedInode& inode);
+  // Before a listing. Waits for a short time if the directory is being read.
+  Task<void> prepare_listing(MountedInode& directory);
+  // A program that walks a tree lists the directory that it looks up after a listing. So the first one is read at once.
+  bool expects_listing() const { return env_.now() < listing_expected_until_; }
+  Task<void> read_expected(MountedInode& directory);
   // This mount changes the directory, so that keeping it would only cause recalls.
   static void changes(MountedInode& directory) { directory.misses = 0; }
   // Before it gets a write lease, which reading it would recall.
@@ -66,6 +71,7 @@ class DirectoryCache {
     Instant used;
   };
   void begin_reading(MountedInode& directory);
+  Task<Status> await_reading(Id directory);
   Task<void> read(MountedInode& directory);
   Task<Status> read_entries(MountedInode& directory, CachedDirectory& into);
   Task<Result<net::CacheDirectoryResponse>> ask(std::string path, std::string after);
@@ -92,6 +98,7 @@ class DirectoryCache {
   Instant until_{};             // when everything that is cached becomes unusable, unless the node extends it
   Instant lost_{};
   Instant used_{};
+  Instant listing_expected_until_{};
   bool watching_ = false;
   Event watched_, read_;
   TaskGroup group_;

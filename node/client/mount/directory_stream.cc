@@ -55,8 +55,8 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
 
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
   if (position == 0) {
+    co_await directories_.prepare_listing(directory_);
     cached_ = directories_.find(directory_.id);
-    if (!cached_) directories_.missed(directory_, DirectoryCache::Miss::listing);
     names_.clear();
     ends_.clear();
     page_ = DetailedListing();

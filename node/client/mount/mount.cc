@@ -132,14 +132,20 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
     inode.snapshot = inode.id;
     inode.lists_snapshots = true;
   }
-  // The handle that came with a write lease stays.
-  if (inode.directory() && !inode.lease) {
-    inode.handle = std::move(found->handle);
-    inode.handle_until = env_.now() + kHandleUsed;
-  }
+  if (inode.directory()) MountClient::note_handle(inode, std::move(found->handle), asked);
   // Its attributes are cached with its own entries.
-  if (cached) directories_.missed(inode);
+  if (cached || (inode.directory() && directory.lease)) directories_.missed(inode);
   co_return entry;
+}
+
+Task<Result<Mount::Entry>> Mount::read_subdirectory(MountedInode& directory, std::string name) {
+  const DirectoryCache::DirectoryPtr cached = directories_.find(directory.id);
+  const std::optional<CachedDirectory::Entry> entry = cached ? cached->find(name) : std::nullopt;
+  if (!entry || entry->inode.type != FileType::directory) co_return Code::unsupported;
+  MountedInode& below = table_.add(directory, name, entry->inode);
+  const InodePin stays(table_, below);
+  co_await directories_.read_expected(below);
+  co_return look_up_cached(directory, name);
 }
 
 MountedInode* Mount::find_leased(MountedInode& directory, const std::string& name) {
@@ -166,10 +172,17 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
     entry = buffered.ok() ? Result<Entry>(tell(directory, name, **buffered)) : Result<Entry>(buffered.error());
   }
   if (entry.is(Code::unsupported)) entry = look_up_cached(directory, name);
+  if (entry.is(Code::unsupported) && directories_.expects_listing())
+    entry = co_await read_subdirectory(directory, name);
   if (entry.is(Code::unsupported)) entry = co_await request_look_up(directory, name);
   if (!entry.ok()) co_return entry;
   MountedInode& inode = *entry->inode;
-  if (leased == nullptr && !inode.file && entries_.inode(inode) == nullptr) co_return entry;
+  if (entry->requested && inode.directory() && directories_.expects_listing()) {
+    co_await directories_.read_expected(inode);
+    entry->requested = false;
+  } else if (leased == nullptr && !inode.file && entries_.inode(inode) == nullptr) {
+    co_return entry;
+  }
   const OpenFile* file = inode.file.get();
   if (entry->requested && file != nullptr && file->known() && file->inode.version == inode.shown && !file->unsaved())
     co_return entry;

@@ -132,6 +132,12 @@ Task<Status> MountClient::refresh_handle(MountedInode& directory) {
   co_return Status();
 }
 
+void MountClient::note_handle(MountedInode& directory, std::string handle, Instant asked) {
+  if (directory.lease) return;
+  directory.handle = std::move(handle);
+  directory.handle_until = asked + kHandleUsed;
+}
+
 Task<Result<std::string>> MountClient::path_of(MountedInode& inode) {
   if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (inode.directory()) {

@@ -64,6 +64,8 @@ class MountClient {
   Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
   Task<Result<AddedEntries>> change_entries(MountedInode& directory, const op::ChangeEntries& entries, Change change);
 
+  // A response has brought this handle of a directory. One that came with a write lease stays.
+  static void note_handle(MountedInode& directory, std::string handle, Instant asked);
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);
   // Returns a path with a present name of the file: the handle of a pinned file may contain an old name.

@@ -7,7 +7,8 @@ namespace vnetfs::node {
 
 namespace {
 
-// Reading ahead begins with this file of a directory.
+// Reading ahead begins with this file of a directory, or with the first one if all of them are as small as a single one
+// may be.
 constexpr unsigned kReadAheadFrom = 3;
 // These limits apply to one request that reads ahead.
 constexpr std::size_t kAheadFiles = 64, kAheadBytes = 512 * kKiB, kAheadSearched = 32'768;
@@ -15,6 +16,14 @@ static_assert(kAheadFiles <= net::kSmallFilesMax && kAheadBytes + kInlineMax < n
 
 bool may_be_inline(const CachedDirectory::Entry& entry) {
   return entry.covered && entry.inode.type == FileType::regular && entry.inode.size <= kInlineMax;
+}
+
+bool is_tiny(const CachedDirectory& directory) {
+  if (directory.size() > kAheadFiles) return false;
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < directory.size(); ++i)
+    if (const CachedDirectory::Entry entry = directory.at(i); may_be_inline(entry)) bytes += entry.inode.size;
+  return bytes <= kInlineMax;
 }
 
 }  // namespace
@@ -30,7 +39,7 @@ std::vector<std::string> SmallFileReader::choose(const DirectoryCache::Directory
   if (progress.directory.lock() != directory) progress = {directory, std::vector<bool>(count), 0};
   if (progress.requested[begin]) return {};
   progress.requested[begin] = true;
-  if (++progress.opened < kReadAheadFrom) return {};
+  if (++progress.opened < kReadAheadFrom && !is_tiny(*directory)) return {};
   std::vector<std::string> names(1, name);
   std::uint64_t bytes = first.inode.size;
   for (std::size_t i = 1; i < std::min(count, kAheadSearched) && names.size() < kAheadFiles && bytes < kAheadBytes;

@@ -39,7 +39,8 @@ struct CacheDirectoryResponse {
   bool granted = false;        // if not, the rest is empty: the directory is changed too often, or there are too many
   node::Inode directory;       // with the first page
   node::DetailedListing page;  // the inodes lack manifest, uploads and policy
-  VORTEX_FIELDS(granted, directory, page)
+  std::string handle;          // with the first page
+  VORTEX_FIELDS(granted, directory, page, handle)
 };
 
 // Write leases. Those on files are taken and ended by changes (LeaseUse).

@@ -235,8 +235,10 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   for (const Id& key : keys_of(directory)) held[key] = leases_.held(key);
   net::CacheDirectoryResponse found;
   if (request.after.empty()) {
-    CO_ASSIGN_OR_RETURN(Inode inode, co_await names.stat(caller, request.path, FollowSymlinks::no, timeout));
-    found.directory = without_content(std::move(inode));
+    CO_ASSIGN_OR_RETURN(Namespace::Found own,
+                        co_await names.look_up(caller, request.path, FollowSymlinks::no, timeout));
+    found.directory = without_content(std::move(own.inode));
+    found.handle = std::move(own.handle);
   }
   DetailedListing listing;
   if (!request.after.empty() || found.directory.type == FileType::directory) {

@@ -53,6 +53,21 @@ class NamePrograms {
     co_return co_await mount_.remove(parent, name, RemoveWhat::directory);
   }
 
+  // As `tar -c`.
+  Task<Status> read_tree(MountedInode& parent, std::string name) {
+    CO_ASSIGN_OR_RETURN(MountedInode * inode, co_await find(parent, name));
+    if (inode->directory()) {
+      CO_ASSIGN_OR_RETURN(const std::vector<std::string> names, co_await list(*inode));
+      for (const std::string& below : names) CO_RETURN_IF_ERROR(co_await read_tree(*inode, below));
+      co_return Status();
+    }
+    CO_ASSIGN_OR_RETURN(const OpenFiles::Opened opened, co_await mount_.files().open(*inode, false));
+    CO_RETURN_IF_ERROR(co_await mount_.status(*inode));
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel_.read(*opened.descriptor, 0, 100));
+    EXPECT_EQ(text, "text");
+    co_return Status();
+  }
+
   // As SQLite with a rollback journal.
   Task<Status> run_transactions(OpenFiles::Use& database, int count) {
     MountedInode& root = mount_.root();
@@ -131,6 +146,17 @@ Task<Status> remove_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> read_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr int kDirectories = 200, kFiles = 5;
+  NamePrograms maker(env, one), reader(env, two);
+  CO_RETURN_IF_ERROR(co_await maker.costs_of(maker.make_tree(kDirectories, kFiles), 1));
+  CO_ASSIGN_OR_RETURN(const WorkCosts costs,
+                      co_await reader.costs_of(reader.read_tree(two.mount.root(), "tree"), kDirectories * kFiles));
+  // Each partition commits that it grants read leases.
+  expect_within(costs, WorkCosts{0.5, 0.01});
+  co_return Status();
+}
+
 Task<Status> use_journal(Env& env, FakeKernel& kernel) {
   constexpr int kTransactions = 100;
   NamePrograms programs(env, kernel);
@@ -147,6 +173,11 @@ Task<Status> use_journal(Env& env, FakeKernel& kernel) {
 
 TEST_CASE("removing a tree costs a mount few requests and commits for each file") {
   run_leasing(remove_whole_tree<2, 1000, WorkCosts{0.08, 0.03}>);
+  run_leasing(remove_whole_tree<100, 5, WorkCosts{1.8, 0.7}>);
+}
+
+TEST_CASE("reading a tree of small files costs a mount two requests for each directory") {
+  run_leasing(read_whole_tree);
 }
 
 TEST_CASE("a mount keeps its lease on the directory of a database with a rollback journal") {

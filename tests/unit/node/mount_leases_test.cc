@@ -124,7 +124,8 @@ Task<Status> look_at_open_file(Env& env, MountedCluster cluster) {
   change.xattrs.emplace_back().name = "user.note";
   auto set = co_await one.mount.set(writing->inode(), std::move(change), std::nullopt);
   EXPECT(set.ok());
-  // A listing has newer attributes, too.
+  // A listing that is not cached has newer attributes, too.
+  DirectoryCache::changes(two.mount.root());
   std::unique_ptr<DirectoryStream> stream = two.mount.open_directory(two.mount.root());
   CO_ASSIGN_OR_RETURN(DirectoryStream::Listed listed, co_await stream->read(0));
   EXPECT_EQ(two.mount.listed(two.mount.root(), listed).status.size, 6);

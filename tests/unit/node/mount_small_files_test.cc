@@ -106,7 +106,7 @@ Task<Status> read_files_ahead(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await until_root_kept(env, two));
   for (int name = 10; name < 20; ++name) {
     CO_ASSIGN_OR_RETURN(const bool ahead, co_await expect_text(env, two, name, "old " + std::to_string(name)));
-    EXPECT_EQ(ahead, name > 12);
+    EXPECT_EQ(ahead, name > 10);
   }
   CO_RETURN_IF_ERROR(co_await expect_text(env, two, 20, in_chunks));
 
