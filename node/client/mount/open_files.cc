@@ -108,7 +108,7 @@ bool OpenFiles::is_recent(MountedInode& inode, Duration valid) {
   if (is_buffered(inode)) return true;
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
-  if (leases_.has_lease(file)) return true;
+  if (inode.snapshot || leases_.has_lease(file)) return true;
   if (directories_.inode(inode)) return is_current(inode);
   return env_.now() < file.known_at + valid && file.known_at > directories_.lost();
 }

@@ -157,6 +157,23 @@ Task<Status> read_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> read_snapshot(Env& env, FakeKernel& kernel) {
+  NamePrograms programs(env, kernel);
+  CO_RETURN_IF_ERROR(co_await programs.make_tree(1, 1));
+  CO_RETURN_IF_ERROR(co_await kernel.client.names.create_snapshot("/tree/0", "then", seconds(30)));
+  MountedInode* inode = &kernel.mount.root();
+  for (const std::string name : {"tree", "0", ".snapshots", "then", "0"}) {
+    CO_ASSIGN_OR_RETURN(const Mount::Entry entry, co_await kernel.mount.look_up(*inode, name));
+    inode = entry.inode;
+  }
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Opened opened, co_await kernel.mount.files().open(*inode, false));
+  const Instant began = env.now();
+  CO_RETURN_IF_ERROR(co_await kernel.mount.status(*inode));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel.read(*opened.descriptor, 0, 100));
+  EXPECT((text == "text" && env.now() == began));
+  co_return Status();
+}
+
 Task<Status> use_journal(Env& env, FakeKernel& kernel) {
   constexpr int kTransactions = 100;
   NamePrograms programs(env, kernel);
@@ -179,6 +196,8 @@ TEST_CASE("removing a tree costs a mount few requests and commits for each file"
 TEST_CASE("reading a tree of small files costs a mount two requests for each directory") {
   run_leasing(read_whole_tree);
 }
+
+TEST_CASE("a mount does not ask whether an open file of a snapshot has changed") { run_leasing(read_snapshot); }
 
 TEST_CASE("a mount keeps its lease on the directory of a database with a rollback journal") {
   run_leasing(use_journal);
