@@ -133,6 +133,7 @@ Task<Status> plan_edits(TreeTransaction& tx, NamespacePlan& plan, const LoadedIn
 
 // Adds that the copied file is unchanged. `stale` when it is not.
 Task<Status> plan_copied(TreeTransaction& tx, NamespacePlan& plan, const CopiedFile& copied) {
+  if (!copied.version) co_return Status();
   auto slot = co_await tx.find(copied.directory, copied.name);
   const bool there = slot.ok() && slot->exists() && slot->entry.id == copied.inode;
   if (!there && (slot.ok() || slot.is(Code::not_found))) co_return Error(Code::stale, "the copied file is gone");

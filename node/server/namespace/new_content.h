@@ -22,7 +22,7 @@ struct CopiedFile {
   Id directory;
   std::string name;
   Id inode;
-  std::uint64_t version = 0;
+  std::optional<std::uint64_t> version;  // none: it may have changed since
 };
 
 // One of several changes of a file's content that are committed together.

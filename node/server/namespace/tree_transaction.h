@@ -90,6 +90,8 @@ class TreeTransaction {
   std::optional<Slot> seen;     // the existing entry that made the last attempt fail
   // The uploads for copies of files, by file and ETag of its manifest. Later attempts use them again.
   std::map<std::pair<Id, chunker::Etag>, UploadKey> referred;
+  // What earlier attempts have read of files that are being edited, for their versions; by inode id.
+  std::map<Id, SmallFile> edited;
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 
  private:

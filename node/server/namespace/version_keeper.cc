@@ -45,6 +45,14 @@ Task<Result<ByteVector>> content_for_copy(TreeTransaction& tx, const ChangeTarge
   co_return Error(Code::busy, "the file is being kept as a version; try again");
 }
 
+void take_content(Inode& file, const Inode& from) {
+  file.size = from.size;
+  file.holes = from.holes;
+  file.etag = from.etag;
+  file.manifest = from.manifest;
+  file.patched = from.patched;
+}
+
 // Makes `copy`, which has the content of another file, a new file with references of its own.
 Task<Status> plan_own_references(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, Inode& copy) {
   copy.edits.reset();
@@ -219,13 +227,25 @@ Task<Result<Inode>> VersionKeeper::as_version(Inode file) {
 Task<Status> VersionKeeper::keep_copy(const LoadedInode& loaded) {
   CO_ASSIGN_OR_RETURN(const bool kept, co_await is_to_be_kept(loaded.inode));
   if (!kept) co_return Status();
-  CO_ASSIGN_OR_RETURN(const ByteVector content, co_await content_for_copy(tx_, *at_, loaded));
-  CO_ASSIGN_OR_RETURN(Inode copy, co_await as_version(loaded.inode));
+  // A database may never pause long enough. Its later edits are not lost, since the file stays under another name.
+  auto earlier = tx_.edited.extract(loaded.inode.id);
+  SmallFile source{loaded.inode};
+  if (earlier && loaded.inode.edits) {
+    take_content(source.inode, earlier.mapped().inode);
+    source.bytes = std::move(earlier.mapped().bytes);
+  } else {
+    auto content = co_await content_for_copy(tx_, *at_, loaded);
+    // A change in place may hold the mutex that folding needs.
+    if (content.is(Code::busy) && !change_.in_place) co_return Code::stale;
+    CO_ASSIGN_OR_RETURN(source.bytes, std::move(content));
+  }
+  CO_ASSIGN_OR_RETURN(Inode copy, co_await as_version(source.inode));
   CO_RETURN_IF_ERROR(co_await plan_own_references(tx_, plan_, *at_, copy));
+  if (loaded.inode.edits && !change_.in_place) tx_.edited[loaded.inode.id] = source;
   CO_ASSIGN_OR_RETURN(const EntryLocation place, co_await history_->add(EntryKind::inode, copy));
   plan_.decide(loaded.inode.id, Fate::kept);
   plan_.require_version(loaded.key, loaded.version);
-  if (copy.has_content_record()) plan_.write_content(place.partition_key, copy, content);
+  if (copy.has_content_record()) plan_.write_content(place.partition_key, copy, source.bytes);
   co_return Status();
 }
 

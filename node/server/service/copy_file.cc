@@ -2,7 +2,6 @@
 #include "base/backoff.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/content_attributes.h"
-#include "node/model/schema/edit_records.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/server/namespace/snapshots.h"
@@ -13,6 +12,8 @@
 namespace vnetfs::node {
 
 namespace {
+
+constexpr unsigned kAtomicCopyTries = 4;
 
 Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool archive) {
   Attributes attributes = source.attributes;
@@ -26,21 +27,6 @@ Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool ar
     std::erase_if(attributes.xattrs, [](const Xattr& xattr) { return is_acl_name(xattr.name); });
   }
   return attributes;
-}
-
-// Takes the edits that the file has got since it was read. `stale` after other changes, or if it has a write lease
-// again.
-Task<Status> catch_up(Tree& tree, CopiedFile& copied, Inode& inode, ByteVector& content, Duration timeout) {
-  auto now = co_await tree.read_small(copied.directory, copied.name, timeout);
-  if (!now.ok() && !now.is(Code::not_found)) co_return now.error();
-  if (now.ok() && now->inode.id == inode.id && now->inode.version == inode.version) co_return Status();
-  if (!now.ok() || now->inode.id != inode.id || now->inode.manifest != inode.manifest || now->inode.lease)
-    co_return Code::stale;
-  CO_RETURN_IF_ERROR(co_await add_edits(tree.records(), now->inode, now->bytes, timeout));
-  inode = std::move(now->inode);
-  content = std::move(now->bytes);
-  copied.version = inode.version;
-  co_return Status();
 }
 
 // Patches that do not fit the content record of the copy go to its write log. `record`: that of the source, with its
@@ -132,7 +118,7 @@ Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& u
 }
 
 Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path, std::string to, const Change& change,
-                                          bool archive) {
+                                          bool archive, unsigned failed) {
   if (change.is_retry) {
     // A completed copy is not repeated: it may take long, and the source may have been removed.
     CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, to, FollowSymlinks::yes, change.timeout));
@@ -140,6 +126,8 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (done) co_return co_await names_.stat(caller, std::move(to), FollowSymlinks::yes, change.timeout);
   }
   CO_ASSIGN_OR_RETURN(CopySource source, co_await read_to_copy(caller, std::move(path), change.timeout));
+  // A database may never pause long enough.
+  if (source.copied && source.inode.edits && failed >= kAtomicCopyTries) source.copied->version.reset();
   Attributes attributes = attributes_of_copy(caller, source.inode, archive);
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));
@@ -154,17 +142,6 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
   CO_RETURN_IF_ERROR(co_await adapt_to_file(upload.policy, source.inode, tenant, change.timeout));
   auto manifest = co_await upload_copied(upload, source, change.timeout);
   Status prepared = manifest.ok() ? Status() : Status(manifest.error());
-  // A file with edits may be changed all the time. So this member commits no others from here on.
-  std::optional<FileMutexes::User> user;
-  Result<Permit> paused = Permit();
-  if (prepared.ok() && source.copied && source.inode.edits) {
-    user.emplace(file_mutexes_, NameInDirectory(source.copied->directory, source.copied->name));
-    paused = co_await user->mutex().acquire(1);
-    prepared = Code::cancelled;
-    if (paused.ok())
-      prepared = co_await catch_up(names_.tree(), *source.copied, source.inode, source.content, change.timeout);
-    attributes = attributes_of_copy(caller, source.inode, archive);
-  }
   NewContent content;
   if (prepared.ok()) content = NewContent::in_chunks(std::move(*manifest), upload.upload);
   if (prepared.ok() && source.inode.patched) {
@@ -186,8 +163,8 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
 
 Task<Result<Inode>> FileService::copy(Caller caller, std::string path, std::string to, Change change, bool archive) {
   Backoff backoff(env_, env_.now() + change.timeout, milliseconds(1), milliseconds(1));
-  while (true) {
-    auto copied = co_await try_copy(caller, path, to, change, archive);
+  for (unsigned failed = 0;; ++failed) {
+    auto copied = co_await try_copy(caller, path, to, change, archive, failed);
     if (!copied.is(Code::stale)) co_return copied;
     // The source has changed since it was read, or a directory was renamed.
     CO_RETURN_IF_ERROR(co_await backoff.pause());

@@ -86,7 +86,7 @@ class FileService {
   // The partition key of the name's entry. Requires read permission.
   Task<Result<net::LocateFileResponse>> locate(Caller caller, std::string path, Duration timeout);
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that
-  // moment.
+  // moment, or at an earlier one during the call if it is edited all the time.
   Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change, bool archive = false);
   // See op::ApplyPolicy. Requires write permission.
   Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout,
@@ -151,7 +151,7 @@ class FileService {
   };
   Task<Result<CopySource>> read_to_copy(const Caller& caller, std::string path, Duration timeout);
   Task<Result<Inode>> try_copy(const Caller& caller, std::string path, std::string to, const Change& change,
-                               bool archive);
+                               bool archive, unsigned failed);
   Task<Result<chunker::Manifest>> upload_copied(const OpenedUpload& upload, CopySource& source, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // of this payer.
