@@ -41,8 +41,10 @@ struct FileLease {
   bool ending = false;        // the request that is on its way returns it
   std::uint64_t covered = 0;  // the last change that was acknowledged under a lease
   Instant granted{}, used{};
-  Instant confirmed{};   // when the last request was sent that has found it unmarked
-  Instant not_before{};  // of the next one
+  Instant confirmed{};          // when the last request was sent that has found it unmarked
+  Instant not_before{};         // of the next one
+  Instant quiet_until{};        // changes wait, so that another client finds the file unchanged for a moment
+  std::uint64_t contended = 0;  // the number of the file's changes when a lease was last recalled at once
   // It has ended before its changes were stored. They may only be applied to the content with this ETag.
   bool lost = false;
   chunker::Etag etag{};

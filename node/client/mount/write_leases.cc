@@ -11,6 +11,10 @@ static_assert(kLeaseIdle < kWriteLeaseTrusted);
 // If a lease is refused, or recalled as soon as this, other clients use the file, too: then changes are stored at once
 // for a while. Both times exceed the pause between the attempts of a client that wants to write.
 constexpr Duration kLeaseShort = milliseconds(500), kLeasePause = seconds(1);
+// A move to another partition fails if the file changes during its transaction. So after so many changes between two
+// such recalls, the next one waits for longer than the pause between the attempts of a member.
+constexpr std::uint64_t kChangesWithoutPause = 100;
+constexpr Duration kQuietAfterRecall = milliseconds(80);
 constexpr Duration kFlushAgain = milliseconds(200);
 // After an outage of this length, the lease is left to be revoked.
 constexpr Duration kLeaseReturnedWithin = std::chrono::minutes(15);
@@ -57,6 +61,7 @@ Task<Status> FileLeases::publish(MountedInode& inode) {
   FileLease& lease = use->lease;
   const std::uint64_t losses = use->losses;
   CO_RETURN_IF_ERROR(co_await entries_.store(inode));
+  if (env_.now() < lease.quiet_until) CO_RETURN_IF_ERROR(co_await sleep_for(env_, lease.quiet_until - env_.now()));
   const bool wanted = use->unsaved() && !lease.lost && env_.now() >= lease.not_before && !group_.cancelled();
   if (wanted && lease.state == FileLease::State::none) {
     lease.state = FileLease::State::acquiring;
@@ -170,7 +175,13 @@ void FileLeases::lease_recalled(const Id& file) {
   if (found == leased_.end() || group_.cancelled()) return;
   FileLease& lease = found->second->file->lease;
   const bool soon = lease.state == FileLease::State::acquiring || env_.now() < lease.granted + kLeaseShort;
-  if (soon) lease.not_before = env_.now() + kLeasePause;
+  if (soon) {
+    const std::uint64_t changes = found->second->file->write_back.changes();
+    const bool again = env_.now() < lease.not_before + kLeasePause;
+    if (changes - std::exchange(lease.contended, changes) >= kChangesWithoutPause && again)
+      lease.quiet_until = env_.now() + kQuietAfterRecall;
+    lease.not_before = env_.now() + kLeasePause;
+  }
   end_lease(*found->second);
 }
 

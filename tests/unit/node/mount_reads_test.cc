@@ -58,9 +58,8 @@ struct MountedTable {
   std::size_t commits = 0;
 };
 
-Task<void> commit_until(MountedTable& table, const bool& ended) {
-  constexpr std::size_t kCommitsMax = 1000;
-  while (!ended && table.commits < kCommitsMax) {
+Task<void> commit_until(MountedTable& table, const bool& ended, std::size_t commits_max = 1000) {
+  while (!ended && table.commits < commits_max) {
     const Status committed = co_await table.commit(table.env.random().below(kTablePages));
     EXPECT(committed.ok());
   }
@@ -227,29 +226,45 @@ Task<void> patch_until(Env& env, sim::FullClient& client, const bool& ended) {
 }
 
 Task<Status> copy_beside_writer(Env& env, FakeKernel& one, FakeKernel& two) {
-  constexpr Duration kTimeout = seconds(30);
+  constexpr Duration kCopiedWithin = seconds(30);
   MountedTable table(env, one);
   CO_RETURN_IF_ERROR(co_await table.create(false));
   table.file.reset();
   RemoteNamespace& names = two.client.names;
   const Attributes none;
   const SettingsChange versions = SettingsChange::of({.versioning = Versioning::enabled});
-  CO_RETURN_IF_ERROR(co_await names.make_directory("/b", false, none, kTimeout));
-  CO_RETURN_IF_ERROR(co_await names.change_settings("/b", versions, kTimeout));
-  CO_RETURN_IF_ERROR(co_await names.rename("/table", "/b/table", true, kTimeout));
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/b", false, none, kCopiedWithin));
+  CO_RETURN_IF_ERROR(co_await names.change_settings("/b", versions, kCopiedWithin));
+  CO_RETURN_IF_ERROR(co_await names.rename("/table", "/b/table", true, kCopiedWithin));
   bool ended = false;
   TaskGroup writer(env.loop());
   writer.spawn(patch_until(env, one.client, ended));
   Status done = co_await sleep_for(env, milliseconds(500));
-  if (done.ok()) done = co_await without_response(names.copy("/b/table", "/copy", kTimeout));
+  if (done.ok()) done = co_await without_response(names.copy("/b/table", "/copy", kCopiedWithin));
   // This change keeps the content before it as a version.
   StoreOptions options;
   options.change.interface = Interface::versions;
   MemorySource source(as_bytes("version"));
   if (done.ok()) done = co_await without_response(two.client.storer.write("/b/table", 0, source, options));
+  if (done.ok()) done = co_await names.rename("/b/table", "/moved", true, kCopiedWithin);
   ended = true;
   co_await writer.join();
   co_return done;
+}
+
+Task<Status> move_beside_writer(Env& env, FakeKernel& one, FakeKernel& two) {
+  MountedTable table(env, one);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  const Attributes none;
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/far", false, none, seconds(30)));
+  bool ended = false;
+  TaskGroup writer(env.loop());
+  writer.spawn(commit_until(table, ended, 10'000));
+  Status moved = co_await sleep_for(env, seconds(1));
+  if (moved.ok()) moved = co_await two.client.names.rename("/table", "/far/table", true, seconds(30));
+  ended = true;
+  co_await writer.join();
+  co_return moved;
 }
 
 Task<Result<bool>> has_write_log(FakeKernel& kernel) {
@@ -381,6 +396,10 @@ TEST_CASE("a sync costs a mount one request and one commit, which has little mor
 
 TEST_CASE("a file that is edited all the time can be copied, and kept as a version") {
   MountRig().run(copy_beside_writer);
+}
+
+TEST_CASE("a file that a mount syncs all the time can be moved to another partition") {
+  MountRig().run(move_beside_writer);
 }
 
 TEST_CASE("a write log is compacted when reads have paid for that") { MountRig().run(read_around_log); }
