@@ -373,71 +373,27 @@ void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   fuse_reply_err(request, 0);
 }
 
-// Entries in the form that the kernel reads.
-class EntryBuffer {
- public:
-  EntryBuffer(FuseServer& server, fuse_req_t request, std::size_t size_max, bool details)
-      : server_(server), request_(request), details_(details), bytes_(size_max) {}
-
-  // Returns false if there is no space for another entry with this name.
-  bool fits(const std::string& name) const {
-    const std::size_t size = details_ ? fuse_add_direntry_plus(request_, nullptr, 0, name.c_str(), nullptr, 0)
-                                      : fuse_add_direntry(request_, nullptr, 0, name.c_str(), nullptr, 0);
-    return used_ + size <= bytes_.size();
-  }
-  void add_dots(const char* name, const MountedInode& directory, off_t next) {
-    fuse_entry_param entry{};
-    entry.attr.st_mode = S_IFDIR;
-    entry.attr.st_ino = node::inode_number(directory.id);
-    add(name, entry, next);
-  }
-  void add_listed(MountedInode& directory, const node::DirectoryStream::Listed& listed, off_t next) {
-    fuse_entry_param entry{};
-    entry.attr = stat_of(node::status_of(listed.entry->inode));
-    if (details_) {
-      const Mount::Entry known = server_.files().listed(directory, listed);
-      // Otherwise, the kernel only learns the name and the type.
-      if (known.inode != nullptr) entry = entry_of(server_, known);
-    }
-    add(listed.entry->name.c_str(), entry, next);
-  }
-  void reply() { fuse_reply_buf(request_, bytes_.data(), used_); }
-  bool empty() const { return used_ == 0; }
-
- private:
-  void add(const char* name, const fuse_entry_param& entry, off_t next) {
-    char* at = bytes_.data() + used_;
-    const std::size_t size_max = bytes_.size() - used_;
-    used_ += details_ ? fuse_add_direntry_plus(request_, at, size_max, name, &entry, next)
-                      : fuse_add_direntry(request_, at, size_max, name, &entry.attr, next);
-  }
-
-  FuseServer& server_;
-  fuse_req_t request_;
-  const bool details_;
-  std::vector<char> bytes_;
-  std::size_t used_ = 0;
-};
-
-template <bool details>
 Task<void> read_directory(FuseServer& server, fuse_req_t request, MountedInode&, std::size_t size_max, off_t offset,
                           fuse_file_info info) {
   Listing& listing = listing_of(info);
   offset = server.closed_listings().resume(listing, offset);
   node::DirectoryStream& stream = *listing.stream;
-  EntryBuffer out(server, request, size_max, details);
+  DirectoryReply out(request, size_max);
   const MountedInode& directory = stream.directory();
-  if (offset == 0) out.add_dots(".", directory, ++offset);
-  if (offset == 1) out.add_dots("..", directory.names != nullptr ? *directory.names->directory : directory, ++offset);
+  auto add_dots = [&](const char* name, const MountedInode& inode) {
+    out.add(name, {.number = node::inode_number(inode.id), .type = inode.type}, ++offset);
+  };
+  if (offset == 0) add_dots(".", directory);
+  if (offset == 1) add_dots("..", directory.names != nullptr ? *directory.names->directory : directory);
   while (true) {
     auto listed = co_await stream.read(static_cast<std::uint64_t>(offset - 2));
     if (!listed.ok() && out.empty()) co_return fail(request, listed.error());
-    if (!listed.ok() || listed->entry == nullptr || !out.fits(listed->entry->name)) break;
+    if (!listed.ok() || listed->entry == nullptr) break;
     offset = static_cast<off_t>(listed->next) + 2;
-    out.add_listed(stream.directory(), *listed, listing.base + offset);
+    if (!out.add(listed->entry->name.c_str(), node::status_of(listed->entry->inode), listing.base + offset)) break;
   }
   listing.unfinished = !out.empty();
-  out.reply();
+  out.send();
 }
 
 // The kernel does not pass sync() and syncfs() on, so fsync() of the mount point takes their place.
@@ -526,8 +482,7 @@ const fuse_lowlevel_ops& fuse_operations() {
     add_lock_operations(all);
     all.opendir = start_task<open_directory>;
     all.releasedir = on_releasedir;
-    all.readdir = start_task<read_directory<false>>;
-    all.readdirplus = start_task<read_directory<true>>;
+    all.readdir = start_task<read_directory>;
     all.statfs = start_task<read_space>;
     add_trash_operations(all);
     return all;

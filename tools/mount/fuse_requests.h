@@ -72,6 +72,28 @@ inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t size_max
   }
 }
 
+// Names, with the inode numbers and types of their files. The kernel looks a name up when it needs more.
+class DirectoryReply {
+ public:
+  DirectoryReply(fuse_req_t request, std::size_t size_max) : request_(request), bytes_(size_max) {}
+
+  // Returns false if there is no space for it. `next`: the position behind it.
+  bool add(const char* name, const node::FileStatus& status, off_t next) {
+    const struct stat shown = stat_of(status);
+    const std::size_t left = bytes_.size() - used_;
+    const std::size_t size = fuse_add_direntry(request_, bytes_.data() + used_, left, name, &shown, next);
+    if (size <= left) used_ += size;
+    return size <= left;
+  }
+  bool empty() const { return used_ == 0; }
+  void send() { fuse_reply_buf(request_, bytes_.data(), used_); }
+
+ private:
+  fuse_req_t request_;
+  std::vector<char> bytes_;
+  std::size_t used_ = 0;
+};
+
 // A name that is too long is refused here: the cluster does not distinguish it from other invalid names.
 inline bool too_long(fuse_req_t request, const std::string& name) {
   if (name.size() <= kNameMax) return false;
@@ -84,7 +106,7 @@ inline fuse_entry_param entry_of(FuseServer& server, const node::Mount::Entry& e
   const auto shown = server.attributes().show(*entry.inode, entry.status, KernelAttributes::Reply::to_kernel);
   out.attr = shown.attributes;
   out.attr_timeout = shown.timeout;
-  out.entry_timeout = server.attributes().name_timeout(entry);
+  out.entry_timeout = server.attributes().name_timeout(*entry.inode);
   return out;
 }
 

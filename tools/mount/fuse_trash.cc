@@ -110,26 +110,15 @@ void on_trash_releasedir(fuse_req_t request, fuse_ino_t number, fuse_file_info* 
   fuse_reply_err(request, 0);
 }
 
-template <bool details>
 void on_trash_readdir(fuse_req_t request, fuse_ino_t number, std::size_t size_max, off_t offset, fuse_file_info* info) {
   const TrashItems* items = items_of(*info);
-  if (items == nullptr)
-    return (details ? ordinary.readdirplus : ordinary.readdir)(request, number, size_max, offset, info);
-  std::vector<char> bytes(size_max);
-  std::size_t used = 0;
+  if (items == nullptr) return ordinary.readdir(request, number, size_max, offset, info);
+  DirectoryReply out(request, size_max);
   for (auto at = static_cast<std::size_t>(offset); at < items->size(); ++at) {
     const TrashView::Item& item = (*items)[at];
-    const char* name = item.path.c_str() + item.path.rfind('/') + 1;
-    fuse_entry_param entry{};
-    entry.attr = stat_of(item.status);
-    char* to = bytes.data() + used;
-    const auto next = static_cast<off_t>(at + 1);
-    const std::size_t size = details ? fuse_add_direntry_plus(request, to, size_max - used, name, &entry, next)
-                                     : fuse_add_direntry(request, to, size_max - used, name, &entry.attr, next);
-    if (size > size_max - used) break;
-    used += size;
+    if (!out.add(item.path.c_str() + item.path.rfind('/') + 1, item.status, static_cast<off_t>(at + 1))) break;
   }
-  fuse_reply_buf(request, bytes.data(), used);
+  out.send();
 }
 
 // Replies with this error number for items of a view.
@@ -158,8 +147,7 @@ void add_trash_operations(fuse_lowlevel_ops& operations) {
   operations.rename = on_trash_rename;
   operations.opendir = on_trash_opendir;
   operations.releasedir = on_trash_releasedir;
-  operations.readdir = on_trash_readdir<false>;
-  operations.readdirplus = on_trash_readdir<true>;
+  operations.readdir = on_trash_readdir;
   operations.listxattr = on_trash_listxattr;
   operations.statfs = on_trash_statfs;
   operations.getxattr = refuse_in_trash<&Operations::getxattr, ENODATA>;

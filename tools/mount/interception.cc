@@ -90,9 +90,6 @@ void Interception::before_request(ByteView request) {
     const std::uint64_t handle = part_of_request<fuse_release_in>(argument).fh;
     detach_if([handle](const Attachment& each) { return reinterpret_cast<std::uint64_t>(each.use) == handle; });
   }
-  // Only with relaxed consistency does a listing have attributes.
-  if (header.opcode == FUSE_READDIRPLUS && server_.options().attributes.valid > Duration(0))
-    for (const auto& [number, file] : files_) note_request(number);
   node::MountedInode* directory = header.opcode == FUSE_LOOKUP ? server_.inodes().find(header.nodeid) : nullptr;
   if (directory == nullptr || argument.empty()) return;
   const std::string_view name(reinterpret_cast<const char*>(argument.data()), argument.size() - 1);
@@ -256,8 +253,7 @@ Task<Status> Interception::read(const Caller& caller, Call& call) {
     const bool uncached = co_await uncache(caller, call.eager != 0);
     if (!uncached) co_return Status();
   }
-  const Duration valid = server_.options().attributes.valid;
-  CO_RETURN_IF_ERROR(co_await open_files_.validate(use.inode(), valid));
+  CO_RETURN_IF_ERROR(co_await open_files_.validate(use.inode()));
   CO_ASSIGN_OR_RETURN(const std::vector<Buffer> parts, co_await open_files_.read(use, call.offset, call.length));
   Attachment* attachment = find(caller, call.attachment);
   if (attachment == nullptr) co_return Status();

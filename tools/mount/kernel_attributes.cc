@@ -15,7 +15,7 @@ constexpr Duration kSameCall = std::chrono::microseconds(200);
 
 KernelAttributes::Shown KernelAttributes::show(const node::MountedInode& inode, const node::FileStatus& status,
                                                Reply reply) {
-  Shown shown{.attributes = stat_of(access_times_.shown(inode, status)), .timeout = to_seconds(options_.valid)};
+  Shown shown{.attributes = stat_of(access_times_.shown(inode, status))};
   shown.attributes.st_uid = options_.uid.value_or(status.uid);
   shown.attributes.st_gid = options_.gid.value_or(status.gid);
   if (status.leased_until != Instant())
@@ -37,10 +37,9 @@ KernelAttributes::Shown KernelAttributes::show(const node::MountedInode& inode, 
   return shown;
 }
 
-// The kernel cannot be told that a name has changed. Asking for it costs no request if it is under a lease, but a path
-// has several directories.
-double KernelAttributes::name_timeout(const node::Mount::Entry& entry) const {
-  return entry.cached && !entry.inode->directory() ? 0 : to_seconds(options_.valid);
+// No lease can cover this time (docs/design/mount.md).
+double KernelAttributes::name_timeout(const node::MountedInode& inode) const {
+  return inode.directory() ? to_seconds(options_.directory_names) : 0;
 }
 
 void KernelAttributes::note_written(const node::MountedInode& inode, std::uint64_t size) {

@@ -9,7 +9,7 @@
 namespace vnetfs::mount {
 
 struct AttributeOptions {
-  Duration valid{0};                      // without a lease
+  Duration directory_names{0};            // for which the kernel uses them without asking
   std::optional<std::uint32_t> uid, gid;  // shown for all files
 };
 
@@ -29,7 +29,7 @@ class KernelAttributes {
     bool ignored = false;  // make the kernel pass it on without taking it
   };
   Shown show(const node::MountedInode& inode, const node::FileStatus& status, Reply reply);
-  double name_timeout(const node::Mount::Entry& entry) const;
+  double name_timeout(const node::MountedInode& inode) const;
   // The kernel drops all pages of a file when it learns another time of modification, also after its own writes. So
   // that time is kept from it, until it has asked so often that reading the file again is cheaper.
   // `size`: of the file; 0 if the write has bypassed the pages.

@@ -22,7 +22,7 @@ namespace {
 
 using remote::Remote;
 
-constexpr Duration kSpaceValid = seconds(5), kRelaxedBy = seconds(1);
+constexpr Duration kSpaceValid = seconds(5), kDirectoryNamesKept = seconds(1);
 constexpr Duration kMountConnectsAgain = milliseconds(250);
 // A single change of a name gains nothing from a lease on its directory.
 constexpr unsigned kDirectoriesLeasedAfter = 2;
@@ -108,7 +108,7 @@ Result<mount::AttributeOptions> attribute_options(const cli::Invocation& invocat
   const std::string consistency = invocation.text("--consistency").value_or("strict");
   if (consistency != "strict" && consistency != "relaxed")
     return Error(Code::invalid_argument, "--consistency must be 'strict' or 'relaxed'");
-  if (consistency == "relaxed") options.valid = kRelaxedBy;
+  if (consistency == "relaxed") options.directory_names = kDirectoryNamesKept;
   for (auto [name, number] : {std::pair("--uid", &options.uid), std::pair("--gid", &options.gid)}) {
     ASSIGN_OR_RETURN(const std::optional<std::uint64_t> given, invocation.whole_number(name));
     if (given >= UINT32_MAX) return Error(Code::invalid_argument, std::string(name) + " must be less than 4294967295");
@@ -134,7 +134,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   options.allows_others = invocation.has("--allow-other");
   CO_ASSIGN_OR_RETURN(options.attributes, attribute_options(invocation));
   node::MountOptions files;
-  files.files.valid = options.attributes.valid;
+  files.directory_names_kept = options.attributes.directory_names > Duration(0);
   options.space = [&space] { return space.read(); };
   auto server = std::make_unique<mount::FuseServer>(remote.env, std::move(options));
   files.path = path;
@@ -201,7 +201,7 @@ std::vector<cli::Command> mount_commands() {
        {"--noatime", "", "do not update the time of access when a file is read"},
        {"--noexec", "", "do not allow starting programs from the mount"},
        {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
-       {"--consistency", "LEVEL", "strict, or relaxed: faster, but changes are seen up to 2 s late (default: strict)"},
+       {"--consistency", "LEVEL", "strict, or relaxed: faster, but moved directories stay for 1 s (default: strict)"},
        {"--allow-other", "", "let other users of this machine use the mount, as if root had made it"},
        {"--uid", "NUMBER", "treat this user as the owner of all files"},
        {"--gid", "NUMBER", "treat this group as the group of all files"},

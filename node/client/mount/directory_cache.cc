@@ -92,13 +92,9 @@ Result<Inode> DirectoryCache::look_up(const Id& directory, std::string_view name
   return below->inode;
 }
 
-Instant DirectoryCache::tell(MountedInode& inode) {
-  inode.told_until = std::max(inode.told_until, until_);
-  return until_;
-}
-
-void DirectoryCache::note_told(MountedInode& inode, Duration valid) {
-  inode.told_until = std::max(inode.told_until, env_.now() + valid);
+Instant DirectoryCache::tell(MountedInode& inode, Instant until) {
+  inode.told_until = std::max(inode.told_until, until);
+  return until;
 }
 
 Task<void> DirectoryCache::expire(MountedInode& inode) {
@@ -263,7 +259,6 @@ void DirectoryCache::make_space() {
 void DirectoryCache::clear() {
   cached_.clear();
   bytes_ = 0;
-  lost_ = env_.now();
   until_ = Instant();
 }
 
@@ -298,7 +293,6 @@ Task<void> DirectoryCache::watch() {
     node_ = node;
     co_await forget(std::move(response.recalled));
     confirmed = response.last;
-    lost_ = lost();
     until_ = sent + relied_on(milliseconds(response.valid_ms));
     watched_.notify_all();
   }
@@ -310,12 +304,10 @@ Task<void> DirectoryCache::watch() {
 
 Task<void> DirectoryCache::forget(std::vector<Id> directories) {
   if (directories.empty()) co_return;
-  const Instant now = lost_ = env_.now();
+  const Instant now = env_.now();
   std::vector<MountedInode*> told;
   auto add = [&told, now](MountedInode* inode) {
-    if (inode == nullptr) return;
-    inode->plain_until = Instant();
-    if (inode->told_until > now) told.push_back(inode);
+    if (inode != nullptr && inode->told_until > now) told.push_back(inode);
   };
   for (const Id& id : directories) {
     if (auto reading = reading_.find(id); reading != reading_.end()) reading->second = true;

@@ -37,14 +37,10 @@ class DirectoryCache {
   // The inode to which a name belongs. `not_found` if there is no such name, `unsupported` if a request is necessary.
   Result<Inode> look_up(const Id& directory, std::string_view name);
 
-  // When something was recalled, or was not under a lease any more, for the last time. Do not use what was asked
-  // before.
-  Instant lost() const { return env_.now() >= until_ ? std::max(lost_, until_) : lost_; }
-
   // The kernel is told attributes. Returns until when it may use them.
-  Instant tell(MountedInode& inode);
-  // Notes that the kernel is told attributes that no read lease covers, and uses them for the time `valid`.
-  void note_told(MountedInode& inode, Duration valid);
+  Instant tell(MountedInode& inode) { return tell(inode, until_); }
+  // The same for attributes that a write lease covers.
+  static Instant tell(MountedInode& inode, Instant until);
   // Ends that early.
   Task<void> expire(MountedInode& inode);
 
@@ -96,7 +92,6 @@ class DirectoryCache {
   net::Target node_;            // that holds the leases
   std::uint64_t number_ = 0;    // of this client on that node; 0: not known yet
   Instant until_{};             // when everything that is cached becomes unusable, unless the node extends it
-  Instant lost_{};
   Instant used_{};
   Instant listing_expected_until_{};
   bool watching_ = false;

@@ -67,7 +67,7 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     if (position >= cached_->size()) co_return Listed();
     cached_entry_ = cached_->at(position);
     if (is_unlisted(cached_entry_)) co_return co_await read(position + 1);
-    co_return Listed{.entry = &cached_entry_, .next = position + 1, .cached = true};
+    co_return Listed{.entry = &cached_entry_, .next = position + 1};
   }
   while (position < page_at_ || position >= page_at_ + page_.entries.size()) {
     // A position from before the program began anew, or of another stream, is found by counting.

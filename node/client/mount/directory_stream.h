@@ -20,7 +20,6 @@ class DirectoryStream {
   struct Listed {
     const ListedInode* entry = nullptr;  // null at the end; valid until the next call
     std::uint64_t next = 0;              // the position after it
-    bool cached = false;  // as the directory was when the program began to read it: the inode may be outdated
   };
   // Position 0 is the beginning, and lists the directory anew. Other positions were returned by earlier calls; while
   // the directory does not change, also by calls before that, or of another stream.

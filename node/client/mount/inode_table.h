@@ -64,7 +64,6 @@ struct MountedInode {
   chunker::Etag cached{};   // the content of which the kernel may have pages
   std::uint64_t shown = 0;  // the version whose attributes the kernel may have
   FileTime read = 0;        // the time of access that this mount has given it (access_times.h)
-  Instant plain_until{};    // until then, it is known to have no extended attributes
   Instant told_until{};     // until then, the kernel may use its attributes
   // Tracks the requests that caching this directory would have saved (directory_cache.h).
   Instant missed_at{}, cache_after{};

@@ -92,7 +92,7 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   owner.session = files_.pins().sessions_lost();
   note_granted(owner, wanted, std::move(answer.handle));
   // The previous owner of the lock may have changed the file.
-  Status current = co_await files_.validate(use.inode(), Duration(0));
+  Status current = co_await files_.validate(use.inode());
   if (current.ok()) co_return answer.outcome;
   // What the owner had locked before could be in the same range, and stays.
   if (first) (void)(co_await release_lock(use, wanted)).ok();

@@ -39,7 +39,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
   client_.store_buffered = [this](MountedInode& inode) { return entries_.store(inode); };
   client_.release_name = std::bind_front(&BufferedEntries::release_name, &entries_);
-  client_.returns_directories = options_.files.valid > Duration(0);
+  client_.shows_removed_directories = !options_.directory_names_kept;
   entries_.on_leased = [this](MountedInode& file, Instant confirmed) { files_.leases().adopt(file, confirmed); };
   leases_.store_directories = [this] { return entries_.end_leases(); };
 }
@@ -69,40 +69,14 @@ Task<Status> Mount::stop() {
   co_return stored;
 }
 
-void Mount::note_xattrs(MountedInode& inode, const Inode& found) {
-  // An older response may arrive after a change that this mount has made.
-  const bool plain = found.attributes.xattrs.empty() && found.version >= inode.shown;
-  inode.plain_until = plain ? env_.now() + options_.files.valid : Instant();
-}
-
 Mount::Entry Mount::tell(MountedInode& directory, const std::string& name, const Inode& inode) {
   Entry entry{.inode = &table_.add(directory, name, inode)};
   inherit_snapshot(directory, *entry.inode);
   ++entry.inode->known;
-  note_xattrs(*entry.inode, inode);
   entry.inode->shown = inode.version;
-  directories_.note_told(*entry.inode, options_.files.valid);
   // The cluster does not know of buffered entries, which change the times of their directory.
   const Inode* leased = entries_.inode(*entry.inode);
   entry.status = status_of(leased != nullptr ? *leased : inode);
-  return entry;
-}
-
-Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Listed& listed) {
-  const Inode& found = listed.entry->inode;
-  // A snapshot is listed with the time when it was taken, and not with the attributes of its directory.
-  if (directory.lists_snapshots) return Entry();
-  // Without a lease, the kernel would ask for them anyway.
-  if (options_.files.valid == Duration(0)) return Entry();
-  // Its id may not be known here yet, or it may have been removed since.
-  if (directory.lease && (directory.lease->exclusive || directory.lease->buffered.contains(listed.entry->name)))
-    return Entry();
-  if (listed.cached || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
-  Entry entry = tell(directory, listed.entry->name, found);
-  const OpenFile* file = entry.inode->file.get();
-  if (file == nullptr || !file->known() || (!file->unsaved() && file->inode.version < found.version)) return entry;
-  entry.inode->shown = file->inode.version;
-  entry.status = file->status();
   return entry;
 }
 
@@ -110,7 +84,6 @@ Result<Mount::Entry> Mount::look_up_cached(MountedInode& directory, const std::s
   auto found = directories_.look_up(directory.id, name);
   if (!found.ok()) return found.error();
   Entry entry = tell(directory, name, *found);
-  entry.cached = true;
   entry.inode->named_at = env_.now();
   entry.status.leased_until = directories_.tell(*entry.inode);
   return entry;
@@ -166,7 +139,7 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
   MountedInode* leased = find_leased(directory, name);
   if (leased != nullptr) {
     ++leased->known;
-    entry = Entry{.inode = leased, .cached = true};
+    entry = Entry{.inode = leased};
   } else if (directory.lease) {
     auto buffered = co_await entries_.look_up(directory, name);
     entry = buffered.ok() ? Result<Entry>(tell(directory, name, **buffered)) : Result<Entry>(buffered.error());
@@ -232,7 +205,6 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
     change.in_place = true;
     CO_ASSIGN_OR_RETURN(ChangeResult created,
                         co_await client_.create(directory, std::move(name), attributes, std::move(change)));
-    changed_.add(std::move(created.directory));
     co_return std::move(created.inode);
   }
   MountClient::Request<Inode> request = [&](std::string path) {
@@ -247,7 +219,7 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
 Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name, NewInode made, Inode& created,
                                       bool opens) {
   CO_RETURN_IF_ERROR(check_writable(directory));
-  names_.changes(directory);
+  DirectoryCache::changes(directory);
   if (!entries_.is_stuck()) CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, nullptr));
   if (directory.lease) {
     NewEntry entry{.name = name,
@@ -343,39 +315,24 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
   if (inode.file) co_return co_await files_.status(inode, drop);
   if (const Inode* buffered = entries_.inode(inode)) {
     FileStatus status = status_of(*buffered);
-    if (inode.lease) status.leased_until = env_.now() + kLeasedDirectoryShown;
-    directories_.note_told(inode, inode.lease ? kLeasedDirectoryShown : options_.files.valid);
+    if (inode.lease) status.leased_until = DirectoryCache::tell(inode, env_.now() + kLeasedDirectoryShown);
     co_return status;
   }
-  std::optional<Inode> found = changed_.take(inode.id);
-  const std::optional<Inode> cached = directories_.inode(inode);
-  if (!cached) {
-    if (const Inode* covered = entries_.leases().covered(inode)) found = *covered;
-    if (!found) {
-      auto requested = co_await request_inode(inode);
-      if (requested.is(Code::stale) && is_removed(inode)) co_return *inode.removed;
-      CO_ASSIGN_OR_RETURN(found, std::move(requested));
-    }
-    directories_.note_told(inode, options_.files.valid);
+  std::optional<Inode> found = directories_.inode(inode);
+  const bool cached = found.has_value();
+  if (const Inode* covered = entries_.leases().covered(inode); covered != nullptr && !cached) found = *covered;
+  if (!found) {
+    auto requested = co_await request_inode(inode);
+    if (requested.is(Code::stale) && is_removed(inode)) co_return *inode.removed;
+    CO_ASSIGN_OR_RETURN(found, std::move(requested));
   }
-  const Inode& known = cached ? *cached : *found;
+  const Inode& known = *found;
   inode.mode = known.attributes.mode;
   inode.uid = known.attributes.uid;
   inode.gid = known.attributes.gid;
-  note_xattrs(inode, known);
   inode.shown = known.version;
   FileStatus status = status_of(known);
   if (cached) status.leased_until = directories_.tell(inode);
-  co_return status;
-}
-
-Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
-                                    std::optional<std::uint32_t> owner, DropPages drop) {
-  CO_RETURN_IF_ERROR(check_writable(inode));
-  if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
-  changed_.forget(inode.id);
-  auto status = co_await request_set(inode, std::move(change), size, owner, drop);
-  directories_.note_told(inode, options_.files.valid);
   co_return status;
 }
 
@@ -395,7 +352,6 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
     how.only_if.version = version;
     return client_.files().apply_for_inode(std::move(path), op::SetAttributes{change, false}, std::move(how));
   };
-  const bool strict = options_.files.valid == Duration(0);
   const Instant deadline = env_.now() + client_.timeout();
   std::optional<FileUse> followed;
   while (true) {
@@ -406,7 +362,7 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
     const std::uint64_t shown = inode.shown;
     const auto name = newest_name(inode);
     version.reset();
-    if (strict && (owner || by_name)) version = shown;
+    if (owner || by_name) version = shown;
     auto set = co_await files_.send_for(inode, request);
     if (set.ok() || env_.now() >= deadline) co_return set;
     if (by_name && is_outdated(set.error())) {
@@ -421,9 +377,10 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
   }
 }
 
-Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange change,
-                                            std::optional<std::uint64_t> size, std::optional<std::uint32_t> owner,
-                                            DropPages drop) {
+Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
+                                    std::optional<std::uint32_t> owner, DropPages drop) {
+  CO_RETURN_IF_ERROR(check_writable(inode));
+  if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
   // Otherwise the request has a condition for that.
   const bool buffers = inode.file ? files_.leases().may_buffer(inode) : entries_.may_change(inode, 0);
   if (size || buffers) CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
@@ -452,7 +409,6 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   inode.mode = set.attributes.mode;
   inode.gid = set.attributes.gid;
   inode.shown = set.version;
-  if (xattrs) inode.plain_until = Instant();
   if (!inode.file || !inode.file->known()) co_return status_of(set);
   OpenFile& file = *inode.file;
   file.learn_attributes(std::move(set));
@@ -478,10 +434,7 @@ Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
   if (is_removed(inode)) co_return std::vector<Xattr>();
   if (inode.file) co_return co_await files_.xattrs(inode);
   if (std::optional<Inode> cached = leased_inode(inode)) co_return std::move(cached->attributes.xattrs);
-  // `ls -l` asks for each file that it has listed.
-  if (env_.now() < inode.plain_until) co_return std::vector<Xattr>();
   CO_ASSIGN_OR_RETURN(Inode found, co_await request_inode(inode));
-  note_xattrs(inode, found);
   co_return std::move(found.attributes.xattrs);
 }
 

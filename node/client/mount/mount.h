@@ -8,7 +8,6 @@
 
 #include "base/lru_cache.h"
 #include "node/client/mount/access_times.h"
-#include "node/client/mount/changed_directories.h"
 #include "node/client/mount/directory_stream.h"
 #include "node/client/mount/name_changes.h"
 #include "node/client/remote/remote_quotas.h"
@@ -19,6 +18,8 @@ namespace vnetfs::node {
 struct MountOptions {
   std::string path = "/";          // the directory that is mounted
   Duration timeout = seconds(30);  // for each request
+  // The kernel uses the names of directories without asking. It looks a path up again if a directory in it is `stale`.
+  bool directory_names_kept = false;
   OpenFilesOptions files;
   BufferOptions entries;
 
@@ -56,9 +57,6 @@ class Mount {
   struct Entry {
     MountedInode* inode = nullptr;
     FileStatus status;
-    // The name is under a lease. The kernel cannot be told that it has changed, but may ask each time: that costs no
-    // request to the cluster.
-    bool cached = false;
     bool requested = false;  // no lease covers the attributes: they were just read
     bool plain = false;      // and include no extended ones
   };
@@ -67,9 +65,6 @@ class Mount {
   // cached after some more calls. Follows no symbolic links.
   Result<Inode> find_cached(const std::vector<std::string>& names);
   void forget(MountedInode& inode, std::uint64_t count) { table_.forget(inode, count); }
-  // The kernel is told about an entry of a listing. Without an inode if the name is cached: then the kernel looks it up
-  // when it needs the attributes, and gets the current ones.
-  Entry listed(MountedInode& directory, const DirectoryStream::Listed& listed);
 
   // Creates a directory, a symbolic link, or a special or empty regular file.
   Task<Result<Entry>> make(MountedInode& directory, std::string name, NewInode made);
@@ -131,8 +126,6 @@ class Mount {
 
  private:
   Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
-  // Remembers for a short time that the inode has no extended attributes, if so.
-  void note_xattrs(MountedInode& inode, const Inode& found);
   // What a write lease on its directory, or a read lease, shows.
   std::optional<Inode> leased_inode(const MountedInode& inode);
   // Follows a file that has lost its name since the kernel looked it up.
@@ -150,8 +143,6 @@ class Mount {
   Task<Result<Entry>> add(MountedInode& directory, std::string name, NewInode made, Inode& created, bool opens);
   Task<Result<Inode>> send_attributes(MountedInode& inode, AttributeChange change, std::optional<std::uint32_t> owner);
   Task<Status> check_owner(MountedInode& inode, std::optional<std::uint32_t> owner);
-  Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
-                                       std::optional<std::uint32_t> owner, DropPages drop);
 
   Env& env_;
   const MountOptions options_;
@@ -168,14 +159,13 @@ class Mount {
     QuotaHeadroom headroom;
     Instant until;
   } quotas_;  // of the last call of headroom_at()
-  ChangedDirectories changed_{env_};
   MountClient client_;
   AccessTimes access_times_{env_, client_};
   DirectoryCache directories_;
   HeldLeases leases_;
   BufferedEntries entries_;
   OpenFiles files_;
-  NameChanges names_{env_, table_, client_, entries_, files_, changed_};
+  NameChanges names_{env_, table_, client_, entries_, files_};
 };
 
 }  // namespace vnetfs::node

@@ -109,7 +109,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content, std:
   // It may be the working directory of a program.
   if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
     auto found = co_await ask(inode.handle, content, own_lease(&inode));
-    if (found.is(Code::not_found))
+    if (found.is(Code::not_found) && shows_removed_directories)
       inode.removed = status_of_removed(inode, env_.clock().wall_now().time_since_epoch().count());
     if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
   }
@@ -163,7 +163,6 @@ Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::str
 Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileChange change) {
   std::string name = change.path;
   CO_RETURN_IF_ERROR(check_name(name));
-  if (returns_directories) change.return_directory = ReturnDirectory::always;
   Request<ChangeResult> send = [&](std::string path) {
     change.path = std::move(path);
     return files_.apply(change);

@@ -40,7 +40,8 @@ class MountClient {
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
   Duration timeout() const { return files_.waits_out_outages() ? kUntilAvailable : timeout_; }
-  bool returns_directories = false;  // from change_in(), as they were then
+  // Otherwise a directory that another client has removed is `stale`, instead of having the status of a removed one.
+  bool shows_removed_directories = true;
 
   // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has
   // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.

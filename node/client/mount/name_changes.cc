@@ -46,11 +46,6 @@ Task<Result<std::unique_ptr<FileStatus>>> NameChanges::status_after_removal(Moun
   co_return status;
 }
 
-void NameChanges::changes(MountedInode& directory) {
-  DirectoryCache::changes(directory);
-  changed_.forget(directory.id);
-}
-
 Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directory, std::string name) {
   CO_RETURN_IF_ERROR(check_writable(inode));
   CO_RETURN_IF_ERROR(check_writable(directory));
@@ -59,7 +54,7 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   NameRequest names(env_, client_, entries_, directory);
   CO_RETURN_IF_ERROR(co_await names.begin());
-  changes(directory);
+  DirectoryCache::changes(directory);
   MountClient::Request<Inode> request = [this, &directory, &name](std::string from) {
     return client_.in<Inode>(directory, name, [this, from](std::string to) {
       return client_.names().link(from, std::move(to), client_.timeout());
@@ -120,12 +115,10 @@ Task<Status> NameChanges::request_remove(MountedInode& directory, std::string na
   const bool frees_space =
       !stored.ok() && lacks_space(stored.error()) && inode != nullptr && !inode->buffered && !inode->directory();
   if (!frees_space) CO_RETURN_IF_ERROR(stored);
-  changes(directory);
-  if (inode != nullptr) changed_.forget(inode->id);
+  DirectoryCache::changes(directory);
   const bool ends_lease = change.options.lease.has_value();
   CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await request(directory, std::move(change)));
   if (ends_lease) entries_.leases().forget(*inode);
-  if (client_.returns_directories) changed_.add(after);
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
   if (last) inode->removed = std::move(last);
   names.note_name(name, false);
@@ -160,7 +153,7 @@ Task<Result<bool>> NameChanges::change_buffered(MountedInode& directory, std::st
   MountedInode* inode = table_.find(directory, name);
   if (inode == nullptr || inode->directory()) co_return false;
   const InodePin stays(table_, *inode);
-  changes(directory);
+  DirectoryCache::changes(directory);
   const MountedInode* losing = table_.find(directory, to);
   if (losing == nullptr && (to.empty() || !inode->buffered)) losing = inode;
   if (!entries_.is_stuck()) CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, losing));
@@ -202,10 +195,8 @@ Task<Status> NameChanges::rename(MountedInode& directory, std::string name, Moun
   MountedInode* from = table_.find(directory, name);
   MountedInode* other = table_.find(to_directory, to_name);
   const bool same = from != nullptr && other == from;  // two names of one file: both stay
-  changes(directory);
-  changes(to_directory);
-  if (from != nullptr) changed_.forget(from->id);
-  if (other != nullptr) changed_.forget(other->id);
+  DirectoryCache::changes(directory);
+  DirectoryCache::changes(to_directory);
   if (same) other = nullptr;
   // While the request is answered, others may notice that the names have changed.
   const InodePin from_stays(table_, from != nullptr ? *from : table_.root());

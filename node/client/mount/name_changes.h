@@ -2,7 +2,6 @@
 // first. A file that loses its name stays for the programs that have it open.
 #pragma once
 
-#include "node/client/mount/changed_directories.h"
 #include "node/client/mount/name_request.h"
 #include "node/client/mount/open_files.h"
 
@@ -11,17 +10,14 @@ namespace vnetfs::node {
 class NameChanges {
  public:
   // The arguments must outlive it.
-  NameChanges(Env& env, InodeTable& table, MountClient& client, BufferedEntries& entries, OpenFiles& files,
-              ChangedDirectories& changed)
-      : env_(env), table_(table), client_(client), entries_(entries), files_(files), changed_(changed) {}
+  NameChanges(Env& env, InodeTable& table, MountClient& client, BufferedEntries& entries, OpenFiles& files)
+      : env_(env), table_(table), client_(client), entries_(entries), files_(files) {}
 
   Task<Status> remove(MountedInode& directory, std::string name, RemoveWhat what);
   Task<Status> rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
                       RenameMode mode, std::optional<Attributes> whiteout);
   // Returns the inode as it is afterwards.
   Task<Result<Inode>> link(MountedInode& inode, MountedInode& directory, std::string name);
-  // Before this mount changes the directory or the names in it.
-  void changes(MountedInode& directory);
 
  private:
   // As BufferedEntries::change_name(), in any directory.
@@ -45,7 +41,6 @@ class NameChanges {
   MountClient& client_;
   BufferedEntries& entries_;
   OpenFiles& files_;
-  ChangedDirectories& changed_;
 };
 
 }  // namespace vnetfs::node

@@ -152,7 +152,6 @@ struct OpenFile {
   std::size_t uses = 0, descriptors = 0;
   unsigned checks = 0;                       // requests that only found out whether it had changed
   std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
-  Instant opened{};                          // since when there are descriptors
   Instant looked{};                          // when it was opened, or when keeping it was last tried
 
   std::map<std::uint64_t, LockOwner> lock_owners;       // by the numbers that the cluster knows

@@ -48,7 +48,7 @@ FileUse::FileUse(OpenFiles& files, MountedInode& inode, By by) : files_(files), 
   ++file.uses;
   if (by_ != By::descriptor || file.descriptors++ > 0) return;
   file.place = files.open_.insert(files.open_.end(), &inode);
-  file.opened = file.looked = files.env_.now();
+  file.looked = files.env_.now();
 }
 
 FileUse::~FileUse() {
@@ -103,20 +103,18 @@ bool OpenFiles::is_buffered(MountedInode& inode) {
   return true;
 }
 
-bool OpenFiles::is_recent(MountedInode& inode, Duration valid) {
+bool OpenFiles::is_covered(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
-  if (inode.snapshot || leases_.has_lease(file)) return true;
-  if (directories_.inode(inode)) return is_current(inode);
-  return env_.now() < file.known_at + valid && file.known_at > directories_.lost();
+  return inode.snapshot || leases_.has_lease(file) || is_current(inode);
 }
 
 bool OpenFiles::is_current_to_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
-  if (file.known()) return file.dropping == 0 && file.readable() && is_recent(inode, Duration(0));
+  if (file.known()) return file.dropping == 0 && file.readable() && is_covered(inode);
   const std::optional<Inode> now = closed_.contains(inode.id) ? directories_.inode(inode) : std::nullopt;
   if (!now) return false;
   std::optional<LookedUp> closed = closed_.take(inode, now->version);
@@ -194,9 +192,9 @@ Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   co_return Status();
 }
 
-Task<Status> OpenFiles::validate(MountedInode& inode, Duration valid, DropPages drop) {
+Task<Status> OpenFiles::validate(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
-  if (!is_recent(inode, valid)) {
+  if (!is_covered(inode)) {
     if (use->known()) directories_.missed(inode);
     if (++use->checks == kChecksBeforePin) use->looked = Instant();
     CO_RETURN_IF_ERROR(co_await refresh(inode, drop));
@@ -219,7 +217,7 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   OpenFile& file = **use;
   if (!is_current_to_read(inode) && !file.known() && !truncate)
     CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
-  if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await validate(inode, Duration(0)));
+  if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await validate(inode));
   CO_RETURN_IF_ERROR(truncate ? check_unlocked(file) : check_plaintext(file.inode));
   Opened opened{.keep_pages = inode.cached == file.inode.etag};
   inode.cached = file.inode.etag;
@@ -364,14 +362,10 @@ void OpenFiles::extend(FileUse& use, std::uint64_t size) {
 Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
   CO_RETURN_IF_ERROR(co_await separate_changes(use));
-  CO_RETURN_IF_ERROR(co_await validate(inode, options_.valid, drop));
+  CO_RETURN_IF_ERROR(co_await validate(inode, drop));
   inode.shown = use->inode.version;
   FileStatus status = use->status();
-  if (is_current(inode) && !use->unsaved()) {
-    status.leased_until = directories_.tell(inode);
-  } else {
-    directories_.note_told(inode, options_.valid);
-  }
+  if (is_current(inode) && !use->unsaved()) status.leased_until = directories_.tell(inode);
   co_return status;
 }
 
@@ -379,7 +373,7 @@ Task<Result<std::vector<Xattr>>> OpenFiles::xattrs(MountedInode& inode) {
   FileUse use(*this, inode);
   // The kernel asks before every write whether the file has capabilities: a program that writes need not wait.
   const bool writing = use->known() && use->shows_changes();
-  if (!writing) CO_RETURN_IF_ERROR(co_await validate(inode, options_.valid));
+  if (!writing) CO_RETURN_IF_ERROR(co_await validate(inode));
   co_return use->inode.attributes.xattrs;
 }
 
@@ -422,8 +416,7 @@ Task<Status> OpenFiles::prepare_copy(FileUse& use) {
   // The requests would recall it.
   CO_RETURN_IF_ERROR(co_await leases_.await_no_lease(&use.inode()));
   if (locks_.lost_locks(*use)) co_return locks_.locks_lost();
-  if (use->handle.empty() || !is_recent(use.inode(), options_.valid))
-    co_return co_await refresh(use.inode(), DropPages::later);
+  if (use->handle.empty() || !is_covered(use.inode())) co_return co_await refresh(use.inode(), DropPages::later);
   co_return Status();
 }
 

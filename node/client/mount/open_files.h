@@ -121,9 +121,8 @@ class OpenFiles {
   // Asks for the state of the file, and has the kernel drop outdated pages. Tasks that store changes must not wait for
   // that: writes that wait for them can have locked the pages.
   Task<Status> refresh(MountedInode& inode, DropPages drop = DropPages::wait);
-  // The same, unless a lease covers the file, or it was asked for within `valid`. Also waits for pages that are being
-  // dropped since an earlier request.
-  Task<Status> validate(MountedInode& inode, Duration valid, DropPages drop = DropPages::wait);
+  // The same, unless a lease covers the file. Also waits for pages that are being dropped since an earlier request.
+  Task<Status> validate(MountedInode& inode, DropPages drop = DropPages::wait);
   Task<void> drop_pages(MountedInode& inode) { return drop_ranges(inode, std::nullopt); }
   // Without ranges, it drops all pages.
   Task<void> drop_ranges(MountedInode& inode, std::optional<std::vector<FileRange>> ranges);
@@ -140,8 +139,8 @@ class OpenFiles {
 
  private:
   friend class FileUse;
-  // True if any lease shows that what is known of the file is current, or the cluster was asked within `valid`.
-  bool is_recent(MountedInode& inode, Duration valid);
+  // True if any lease shows that what is known of the file is current.
+  bool is_covered(MountedInode& inode);
   // True if a lease shows that the file can be read without asking; also takes what was known when it was closed.
   bool is_current_to_read(MountedInode& inode);
   void note_closed(MountedInode& inode);

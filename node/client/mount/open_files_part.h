@@ -7,9 +7,6 @@
 namespace vnetfs::node {
 
 struct OpenFilesOptions {
-  // For so long, what was found out is used without a lease, and changes of a file that was just opened are buffered
-  // without one. Only with 0 are the results of all calls those of a single machine.
-  Duration valid{0};
   Duration store_after = seconds(1);
   // Memory for changes that are not stored yet. Programs that write wait when it is used up.
   std::size_t write_bytes = 96 * kMiB;

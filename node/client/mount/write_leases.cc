@@ -48,7 +48,7 @@ bool FileLeases::has_lease(const OpenFile& file) const {
 bool FileLeases::may_buffer(const MountedInode& inode) const {
   const OpenFile& file = *inode.file;
   if (file.has_unacknowledged()) return false;
-  if (file.descriptors == 0 || has_lease(file) || env_.now() < file.opened + options_.valid) return true;
+  if (file.descriptors == 0 || has_lease(file)) return true;
   // Other clients cannot find a buffered file before they have recalled a lease under which it may be changed.
   const BufferedEntry* entry = inode.buffered.get();
   if (entry == nullptr || (entry->sent && !entry->leased)) return false;

@@ -107,10 +107,9 @@ Task<Status> use_expired(Env& env, MountedCluster cluster) {
   co_return co_await kernel.stop();
 }
 
-// What the mount knows of an open file may be used for long, but not if the directory shows that it is outdated.
 Task<Status> look_at_open_file(Env& env, MountedCluster cluster) {
   MountOptions options;
-  options.files.valid = options.files.pin_after = std::chrono::hours(1);
+  options.files.pin_after = std::chrono::hours(1);
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel one(env, cluster), two(env, cluster, options);
   CO_RETURN_IF_ERROR(co_await one.start());
@@ -124,11 +123,6 @@ Task<Status> look_at_open_file(Env& env, MountedCluster cluster) {
   change.xattrs.emplace_back().name = "user.note";
   auto set = co_await one.mount.set(writing->inode(), std::move(change), std::nullopt);
   EXPECT(set.ok());
-  // A listing that is not cached has newer attributes, too.
-  DirectoryCache::changes(two.mount.root());
-  std::unique_ptr<DirectoryStream> stream = two.mount.open_directory(two.mount.root());
-  CO_ASSIGN_OR_RETURN(DirectoryStream::Listed listed, co_await stream->read(0));
-  EXPECT_EQ(two.mount.listed(two.mount.root(), listed).status.size, 6);
   CO_RETURN_IF_ERROR(co_await keep_root(env, two, "missing"));
   CO_ASSIGN_OR_RETURN(FileStatus status, co_await two.mount.status(reading->inode()));
   EXPECT_EQ(status.size, 6);

@@ -143,10 +143,6 @@ struct MountRig {
     cluster.key = sim::start_cluster(world, cluster.plan);
     run(set_policy);
   }
-  MountRig& relaxed() {
-    cluster.options.files.valid = seconds(1);
-    return *this;
-  }
   template <class Body>
   void run(Body body) {
     Status done = world.run(world.add_machine(), run_mounted<Body>, cluster, body);

@@ -21,40 +21,6 @@ Task<Status> write_file(FakeKernel& kernel, std::string name, std::string text) 
   co_return co_await kernel.store(**file);
 }
 
-Task<Status> expect_root_as_stored(Env& env, FakeKernel& kernel, bool without_request) {
-  const Instant began = env.now();
-  CO_ASSIGN_OR_RETURN(const FileStatus shown, co_await kernel.mount.status(kernel.mount.root()));
-  EXPECT_EQ(env.now() == began, without_request);
-  CO_ASSIGN_OR_RETURN(const Inode stored, co_await kernel.client.names.stat("/", true, seconds(30)));
-  EXPECT_EQ(shown.modified, stored.attributes.modified);
-  EXPECT_EQ(shown.changed, stored.attributes.changed);
-  EXPECT_EQ(shown.mode, stored.attributes.mode);
-  co_return Status();
-}
-
-Task<Status> show_changed_directory(Env& env, FakeKernel& kernel) {
-  Mount& mount = kernel.mount;
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kLeadersSettled));
-  CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), "first", NewInode()));
-  CO_RETURN_IF_ERROR(co_await expect_root_as_stored(env, kernel, true));
-  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "first", RemoveWhat::file));
-  CO_RETURN_IF_ERROR(co_await expect_root_as_stored(env, kernel, true));
-
-  CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), "second", NewInode()));
-  CO_RETURN_IF_ERROR(co_await mount.rename(mount.root(), "second", mount.root(), "third", RenameMode::replace));
-  CO_RETURN_IF_ERROR(co_await expect_root_as_stored(env, kernel, false));
-
-  CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), "fourth", NewInode()));
-  AttributeChange change;
-  change.mode = 0700;
-  CO_RETURN_IF_ERROR(co_await mount.set(mount.root(), change, std::nullopt));
-  CO_RETURN_IF_ERROR(co_await expect_root_as_stored(env, kernel, false));
-
-  CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), "fifth", NewInode()));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
-  co_return co_await expect_root_as_stored(env, kernel, false);
-}
-
 // As tar does it.
 Task<Status> store_with_attributes(Env& env, FakeKernel& kernel) {
   constexpr std::uint64_t kFiles = 20;
@@ -214,10 +180,6 @@ Task<Status> replace_many_with_attributes(Env&, FakeKernel& kernel) {
 
 TEST_CASE("one request replaces files whose extended attributes together exceed a message") {
   MountRig().run(replace_many_with_attributes);
-}
-
-TEST_CASE("a relaxed mount knows the attributes of a directory in which it has just created or removed a file") {
-  MountRig().relaxed().run(show_changed_directory);
 }
 
 TEST_CASE("a mount stores a small file and its attributes with one request") { MountRig().run(store_with_attributes); }

@@ -75,7 +75,6 @@ Task<void> keep_asking(Env* env, FakeKernel* kernel, MountedInode* inode, const 
 // While the file is renamed, its attributes are asked for by its old name.
 Task<Status> rename_while_asking(Env& env, MountedCluster cluster) {
   MountOptions options;
-  options.files.valid = Duration(0);
   options.files.pin_after = std::chrono::hours(1);
   FakeKernel kernel(env, cluster, options);
   Mount& mount = kernel.mount;
@@ -114,7 +113,7 @@ Task<Status> append_at_once(Env&, FakeKernel& one, FakeKernel& two) {
   }
   CO_ASSIGN_OR_RETURN(std::string log, co_await one.read_all("log"));
   EXPECT_EQ(log, "one two one two one two ");
-  // The first mount learns that the file has grown before it stores its own line.
+  // The second mount has the first one store its line.
   CO_RETURN_IF_ERROR(co_await one.write(*first, 0, "last", true));
   CO_RETURN_IF_ERROR(co_await two.write(*second, 0, "next ", true));
   CO_RETURN_IF_ERROR(co_await two.mount.files().write_back().store(second->inode()));
@@ -122,7 +121,7 @@ Task<Status> append_at_once(Env&, FakeKernel& one, FakeKernel& two) {
   again.reset();
   CO_RETURN_IF_ERROR(co_await one.mount.files().write_back().store(first->inode()));
   CO_ASSIGN_OR_RETURN(log, co_await two.read_all("log"));
-  EXPECT_EQ(log, "one two one two one two next last");
+  EXPECT_EQ(log, "one two one two one two lastnext ");
   co_return Status();
 }
 
@@ -201,28 +200,7 @@ Task<Status> list_changing(Env&, FakeKernel& kernel) {
   co_return Status();
 }
 
-Task<Status> ask_for_xattrs(Env& env, FakeKernel& one, FakeKernel& two) {
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("file"));
-  CO_ASSIGN_OR_RETURN(MountedInode * seen, co_await two.find("file"));
-  const Instant before = env.now();
-  CO_ASSIGN_OR_RETURN(std::vector<Xattr> xattrs, co_await two.mount.xattrs(*seen));
-  EXPECT(xattrs.empty());
-  EXPECT(env.now() == before);
-  AttributeChange change;
-  change.xattrs.emplace_back().name = "user.note";
-  CO_ASSIGN_OR_RETURN(FileStatus status, co_await one.mount.set(file->inode(), change, std::nullopt));
-  EXPECT_EQ(status.size, 0);
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-  CO_ASSIGN_OR_RETURN(xattrs, co_await two.mount.xattrs(*seen));
-  EXPECT_EQ(xattrs.size(), 1);
-  co_return Status();
-}
-
 }  // namespace
-
-TEST_CASE("a relaxed mount needs no request for the extended attributes of a file that it has just looked up") {
-  MountRig().relaxed().run(ask_for_xattrs);
-}
 
 TEST_CASE("other mounts see a file's content as soon as it is written") { MountRig().run(write_in_turn); }
 
@@ -232,7 +210,7 @@ TEST_CASE("an open file keeps its name when it is looked up while it is renamed"
   MountRig().run(rename_while_asking);
 }
 
-TEST_CASE("appends of two relaxed mounts follow each other") { MountRig().relaxed().run(append_at_once); }
+TEST_CASE("appends of two mounts follow each other") { MountRig().run(append_at_once); }
 
 TEST_CASE("two mounts change a file in turn") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) MountRig(seed).run(change_in_turn);

@@ -118,15 +118,14 @@ Task<Status> append_past_silent_node(Env& env, MountedCluster cluster) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor here, co_await two.create("log"));
   CO_ASSIGN_OR_RETURN(here, co_await one.open("log"));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor there, co_await two.open("log"));
-  CO_RETURN_IF_ERROR(co_await one.write(*here, 0, "one\n", true));
   CO_RETURN_IF_ERROR(co_await two.write(*there, 0, "two\n", true));
   CO_RETURN_IF_ERROR(co_await two.store(*there));
   const net::Target gateway = one.client.session.next();
   one.client.session.ended(gateway);
   const auto number = static_cast<std::size_t>(gateway.address.host.back() - '0');
   cluster.world->machine(number).pause();
-  const Status stored = co_await one.store(*here);
-  EXPECT(stored.ok());
+  CO_RETURN_IF_ERROR(co_await one.write(*here, 0, "one\n", true));
+  CO_RETURN_IF_ERROR(co_await one.store(*here));
   cluster.world->machine(number).resume();
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all("log"));
@@ -297,9 +296,7 @@ TEST_CASE("a mounted file can be written after it and its directory were removed
 
 TEST_CASE("a log that is rotated right after it was opened loses nothing") { MountRig().run(remove_successor); }
 
-TEST_CASE("a contended append succeeds while a node is suspended") {
-  MountRig().relaxed().run(append_past_silent_node);
-}
+TEST_CASE("a contended append succeeds while a node is suspended") { MountRig().run(append_past_silent_node); }
 
 TEST_CASE("a mount works again when its directory is restored from the trash") {
   MountRig().run(restore_mounted_directory);

@@ -375,7 +375,7 @@ Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
     EXPECT((top.inode != &mount.root() && numbers.insert(file.status.number).second));
     std::unique_ptr<DirectoryStream> stream = mount.open_directory(*top.inode);
     CO_ASSIGN_OR_RETURN(DirectoryStream::Listed listed, co_await stream->read(0));
-    EXPECT(mount.listed(*top.inode, listed).inode == file.inode);
+    EXPECT(listed.entry->inode.id == file.inode->id);
     CO_ASSIGN_OR_RETURN(OpenFiles::Opened opened, co_await mount.files().open(*file.inode, false));
     CO_ASSIGN_OR_RETURN(std::string content, co_await kernel.read(*opened.descriptor, 0, UINT32_MAX));
     EXPECT(content == before);
@@ -403,8 +403,6 @@ TEST_CASE("the trash gives way when the disks are full") {
   run_with_trash(plan, outgrow_disks);
 }
 
-TEST_CASE("a mount shows snapshots read-only, with inodes of their own") {
-  MountRig().relaxed().run(read_snapshot_in_mount);
-}
+TEST_CASE("a mount shows snapshots read-only, with inodes of their own") { MountRig().run(read_snapshot_in_mount); }
 
 }  // namespace vnetfs::node
