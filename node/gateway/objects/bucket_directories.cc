@@ -27,6 +27,7 @@ node::TreeQuery BucketReader::query_for(const std::string& directory, std::strin
   query.after.push_back(std::move(after));
   query.below = reads_ahead_left_ > 0 ? ahead_.below : node::Below::nothing;
   query.files_max = max;
+  query.passes_silent = true;
   query.max = query.below == node::Below::nothing ? max : kEntriesForFile * max;
   if (ahead_.prefix.starts_with(directory)) query.entered = ahead_.prefix.substr(directory.size());
   query.skipped.emplace_back(node::kUploadsDirectory);

@@ -36,42 +36,54 @@ std::shared_ptr<LeaseRecalls::Recall> LeaseRecalls::begin(const FoundLease& foun
   const std::pair<dht::Key, Id> name(found.record, found.lease.hold);
   if (auto running = recalls_.find(name); running != recalls_.end()) return running->second;
   if (recalls_.size() >= kRecallsMax || tasks_.cancelled()) return nullptr;
-  auto recall = std::make_shared<Recall>(env_.loop());
+  auto recall = std::make_shared<Recall>(env_.loop(), found.lease.session);
   recalls_.emplace(name, recall);
   recalled_.add(1);
   tasks_.spawn(run(found, recall));
   return recall;
 }
 
-Task<Status> LeaseRecalls::await_end(FoundLease found, Instant until) {
+bool LeaseRecalls::has_overdue_lease(const Id& session) const {
+  return std::ranges::any_of(recalls_, [&session](const auto& running) {
+    return running.second->session == session && running.second->waited >= kWriteLeaseOverdue;
+  });
+}
+
+void LeaseRecalls::note_overdue(const Id& session) {
+  for (const auto& [name, recall] : recalls_)
+    if (recall->session == session) recall->changed.notify_all();
+}
+
+Task<Status> LeaseRecalls::await(FoundLease found, Instant until, LeaseWait wait) {
   const std::shared_ptr<Recall> recall = begin(found);
   if (!recall) co_return file_is_leased();
   const TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([recall] { recall->changed.notify_all(); }));
+  auto is_passed = [&] { return wait == LeaseWait::overdue && has_overdue_lease(recall->session); };
   bool woken = true;
-  while (woken && !recall->ended.has_value() && env_.now() < until) woken = co_await recall->changed.wait();
+  while (woken && !recall->ended.has_value() && !is_passed() && env_.now() < until)
+    woken = co_await recall->changed.wait();
   env_.clock().cancel(timer);
   if (!woken) co_return Code::cancelled;
-  if (!recall->ended.value_or(false)) co_return file_is_leased();
+  if (!recall->ended.value_or(false) && !is_passed()) co_return file_is_leased();
   co_return Status();
 }
 
 Task<void> LeaseRecalls::run(FoundLease found, std::shared_ptr<Recall> recall) {
-  Progress progress;
-  Status ended = co_await end(found, progress);
+  Status ended = co_await end(found, *recall);
   while (is_interrupted_recall(ended) && !tasks_.cancelled()) {
     ended = co_await sleep_for(env_, kRecallAgain);
-    if (ended.ok()) ended = co_await end(found, progress);
+    if (ended.ok()) ended = co_await end(found, *recall);
   }
   recalls_.erase(std::pair(found.record, found.lease.hold));
   recall->ended = ended.ok();
   recall->changed.notify_all();
 }
 
-Task<Status> LeaseRecalls::end(FoundLease found, Progress& progress) {
+Task<Status> LeaseRecalls::end(FoundLease found, Recall& recall) {
   const WriteLease& lease = found.lease;
-  Duration& waited = progress.waited;
+  Duration& waited = recall.waited;
   Duration notify_after(0), pause = kRecallPollMin;
-  while (!progress.marked || waited < kWriteLeaseRevoked) {
+  while (!recall.marked || waited < kWriteLeaseRevoked) {
     const Instant begun = env_.now();
     if (waited >= notify_after) {
       notify_after = waited + kRecallAgain;
@@ -83,11 +95,14 @@ Task<Status> LeaseRecalls::end(FoundLease found, Progress& progress) {
     pause = std::min(pause * 3 / 2, kRecallPollMax);
     CO_ASSIGN_OR_RETURN(const auto now, co_await read_lease(records_, found.record, kRecallTimeout));
     if (!now || !now->lease.is(lease)) co_return Status();
+    const Duration before = waited;
     waited += std::min<Duration>(env_.now() - begun, kRecallRoundMax);
-    if (waited < kWriteLeaseMarked || progress.marked) continue;
+    if (before < kWriteLeaseOverdue && waited >= kWriteLeaseOverdue) note_overdue(lease.session);
+    if (waited < kWriteLeaseMarked || recall.marked) continue;
     CO_RETURN_IF_ERROR(
         co_await update_lease(records_, found.record, lease.session, lease.hold, LeaseUpdate::mark, kRecallTimeout));
-    progress = {.waited = kWriteLeaseMarked, .marked = true};
+    waited = kWriteLeaseMarked;
+    recall.marked = true;
   }
   co_return co_await revoke(found, "it was not returned in time");
 }

@@ -22,24 +22,25 @@ class LeaseRecalls final : public LeaseGuard {
   Task<void> stop() { return tasks_.stop(); }
 
   void recall(const FoundLease& found) override { (void)begin(found); }
-  Task<Status> await_end(FoundLease found, Instant until) override;
+  Task<Status> await(FoundLease found, Instant until, LeaseWait wait) override;
 
  private:
   // Shared with the requests that wait for it.
   struct Recall {
-    explicit Recall(Loop& loop) : changed(loop) {}
+    Recall(Loop& loop, const Id& holder) : session(holder), changed(loop) {}
+    const Id session;
+    // These two survive errors, or frequent short outages would prevent a revocation.
+    Duration waited{0};  // only the time in which the holder could have stored its changes
+    bool marked = false;
     std::optional<bool> ended;  // false: it is not known whether the lease has ended
     Event changed;
   };
   // Null if there are too many.
   std::shared_ptr<Recall> begin(const FoundLease& found);
   Task<void> run(FoundLease found, std::shared_ptr<Recall> recall);
-  // Survives errors, or frequent short outages would prevent a revocation.
-  struct Progress {
-    Duration waited{0};  // only the time in which the holder could have stored its changes
-    bool marked = false;
-  };
-  Task<Status> end(FoundLease found, Progress& progress);
+  Task<Status> end(FoundLease found, Recall& recall);
+  bool has_overdue_lease(const Id& session) const;
+  void note_overdue(const Id& session);
   Task<Status> revoke(FoundLease found, const char* why);
 
   Env& env_;

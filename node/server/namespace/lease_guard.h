@@ -7,6 +7,7 @@
 #include "node/model/protocol/change.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/keys.h"
+#include "node/server/namespace/tree_types.h"
 
 namespace vnetfs::node {
 
@@ -26,7 +27,8 @@ class LeaseGuard {
   // Asks the holder to return the lease, and revokes it if it does not.
   virtual void recall(const FoundLease& found) = 0;
   // Recalls the lease, and waits until the record has lost it. `busy` if it has not by that time.
-  virtual Task<Status> await_end(FoundLease found, Instant until) = 0;
+  Task<Status> await_end(FoundLease found, Instant until) { return await(std::move(found), until, LeaseWait::end); }
+  virtual Task<Status> await(FoundLease found, Instant until, LeaseWait wait) = 0;
 };
 
 // A read on behalf of a client, which must include the changes that another client has buffered.

@@ -151,7 +151,7 @@ Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string a
   }
   const std::optional<WriteLease>& lease = pages.front().state.lease;
   if (std::exchange(recalled, true) || !lease || lease->hold == how.hold) co_return merge(pages, max);
-  CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, lease));
+  CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, lease, how.wait));
   co_return Code::stale;
 }
 
@@ -159,14 +159,14 @@ Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string a
 
 Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t max, Duration timeout, ListOptions how) {
   TreeTransaction tx(*this, timeout);
-  tx.recalls = how.recalls;
   max = std::clamp<std::size_t>(max, 1, kListMax);
   // Whether the entries that clients had buffered when the listing began are stored.
   bool recalled = options_.leases == nullptr || parts_.is_split(directory);
   // Only a first page is read together with the lease.
   if (!recalled && !after.empty()) {
     CO_ASSIGN_OR_RETURN(const PartState root, co_await parts_.read_part(directory, Part(), tx.left()));
-    if (root.lease && root.lease->hold != how.hold) CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, root.lease));
+    if (root.lease && root.lease->hold != how.hold)
+      CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, root.lease, how.wait));
   }
   while (true) {
     auto listing = co_await list_page(tx, directory, after, max, how, recalled);

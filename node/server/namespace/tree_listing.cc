@@ -124,7 +124,8 @@ Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max, std::s
   if (only_first) max = 1;
   ListOptions how;
   how.bytes = static_cast<std::uint32_t>(bytes);
-  how.recalls = !is_read_ahead(*rest);
+  if (query_.passes_silent) how.wait = LeaseWait::overdue;
+  if (is_read_ahead(*rest)) how.wait = LeaseWait::none;
   auto listing = co_await tree_.list(rest->directory, rest->name, max, timeout_for(*rest), how);
   if (listing.is(Code::not_found)) listing = Listing();
   if (!listing.ok() && (!is_read_ahead(*rest) || listing.is(Code::cancelled))) co_return listing.error();

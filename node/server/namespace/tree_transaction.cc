@@ -127,11 +127,11 @@ Task<Result<EntryLocation>> TreeTransaction::location_to_change(const FoundDirec
   co_return location;
 }
 
-Task<Status> TreeTransaction::await_lease(Id directory, std::optional<WriteLease> lease) {
+Task<Status> TreeTransaction::await_lease(Id directory, std::optional<WriteLease> lease, LeaseWait wait) {
   if (!lease || tree_.options().leases == nullptr) co_return Status();
   Status ended = Code::busy;
-  if (recalls)
-    ended = co_await tree_.options().leases->await_end(FoundLease::of_directory(directory, *lease), deadline());
+  if (wait != LeaseWait::none)
+    ended = co_await tree_.options().leases->await(FoundLease::of_directory(directory, *lease), deadline(), wait);
   if (ended.is(Code::busy)) co_return Error(Code::busy, "another client has not stored its files in the directory yet");
   co_return ended;
 }

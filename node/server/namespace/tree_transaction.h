@@ -57,8 +57,8 @@ class TreeTransaction {
   // that this is still so. The first method returns true if it is known to be nothing.
   bool passes_nothing(EntryLocation& location);
   Task<Result<Inheritance>> inheritance(EntryLocation& location);
-  // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
-  Task<Status> await_lease(Id directory, std::optional<WriteLease> lease);
+  // Recalls the write lease that the directory was found to have, if any, and waits for it.
+  Task<Status> await_lease(Id directory, std::optional<WriteLease> lease, LeaseWait wait = LeaseWait::end);
   // Adds the end of the caller's own write lease on the directory to the plan, if it still has that.
   Task<Status> plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own);
   // The names of a file must not change while it has a write lease. Waits until that has ended, and then fails with
@@ -85,7 +85,6 @@ class TreeTransaction {
   FileTime date_min = 0;        // see Tree::date_min()
   bool unknown = false;         // an earlier attempt may have been executed
   bool directory_gone = false;  // it was removed, and its splits are not known any more
-  bool recalls = true;          // false: await_lease() fails at once
   bool audits = false;          // AuditCache::announced when this attempt began
   std::optional<Slot> seen;     // the existing entry that made the last attempt fail
   // The uploads for copies of files, by file and ETag of its manifest. Later attempts use them again.

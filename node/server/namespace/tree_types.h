@@ -19,10 +19,16 @@ struct Listed {
   std::string name;
   Entry entry;
 };
+// How long a request waits for a write lease of another client.
+enum class LeaseWait {
+  none,     // it fails with `busy`, and recalls nothing
+  overdue,  // until the lease ends, or any lease of its holder is overdue; then what is stored will do
+  end,
+};
 struct ListOptions {
   std::uint32_t bytes = 1 * kMiB;  // for each part of the directory, and one more entry
-  bool recalls = true;             // false: `busy` if a client has a write lease on the directory
-  std::optional<Id> hold;          // that of the caller's own lease, which is ignored
+  LeaseWait wait = LeaseWait::end;
+  std::optional<Id> hold;  // that of the caller's own lease, which is ignored
   ListOptions() {}
 };
 struct Listing {

@@ -445,11 +445,14 @@ Task<Status> snapshot_stalled_mount(Env&, FakeKernel& one, FakeKernel& two) {
 
 Task<Status> pass_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/leased/below", true, Attributes(), kTimeout));
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/other", false, Attributes(), kTimeout));
   CO_RETURN_IF_ERROR(co_await two.client.names.make_symlink("x", "/leased/old", Attributes(), kTimeout));
   net::LeaseDirectoryRequest lease;
   CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kTimeout));
-  lease.directory = "/leased";
-  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kTimeout));
+  for (const std::string directory : {"/leased", "/other"}) {
+    lease.directory = directory;
+    CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kTimeout));
+  }
   const Instant began = env.now();
   for (const std::string name : {"old", "below", "old", "below"}) {
     CO_ASSIGN_OR_RETURN(MountedInode * leased, co_await two.find("leased"));
@@ -457,6 +460,14 @@ Task<Status> pass_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
     CO_RETURN_IF_ERROR(co_await two.mount.look_up(*leased, name));
   }
   EXPECT((env.now() > began + kWriteLeaseMarked && env.now() < began + 2 * kWriteLeaseMarked));
+  net::ListTreeRequest bucket;
+  bucket.path = "/";
+  bucket.query.passes_silent = true;
+  for (int round = 0; round < 2; ++round) {
+    CO_ASSIGN_OR_RETURN(const TreePage page, co_await two.client.files.call<net::ListTree>(bucket, true, kTimeout));
+    EXPECT_EQ(page.entries.size(), 4);
+  }
+  EXPECT(env.now() < began + kWriteLeaseOverdue + kWriteLeaseMarked);
   // The holder may have this name in its buffer.
   const auto missing = co_await two.client.names.stat("/leased/new", false, kTimeout);
   EXPECT((missing.is(Code::not_found) && env.now() > began + kWriteLeaseTrusted));
@@ -539,7 +550,7 @@ TEST_CASE("a batch of entries that is repeated after a long outage brings back n
 
 TEST_CASE("a snapshot says that a mount has not stored its files") { MountRig().run(snapshot_stalled_mount); }
 
-TEST_CASE("a mount that does not respond holds up paths through its directory only once, for a second") {
+TEST_CASE("a mount that does not respond holds up paths through its directory, and listings of its bucket, briefly") {
   MountRig().run(pass_silent_mount);
 }
 
