@@ -189,7 +189,7 @@ op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vect
       continue;
     }
     MountedInode& inode = *buffered.created;
-    buffered.leased = inode.type == FileType::regular && inode.file && inode.file->unsaved();
+    buffered.leased = inode.type == FileType::regular && inode.file && inode.file->is_being_written();
     NewEntry entry{.name = buffered.name,
                    .seed = buffered.seed,
                    .type = inode.type,

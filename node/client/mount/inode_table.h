@@ -72,7 +72,8 @@ struct MountedInode {
   // What decides when a directory gets a write lease (directory_leases.h), and a file one on its locks (lock_leases.h).
   Streak changes, lockings;
   Instant lease_after{};
-  unsigned name_requests = 0;  // in progress, that change the names in it (name_request.h)
+  unsigned new_files_synced = 1;  // how often the last file was that programs have created and synced in it
+  unsigned name_requests = 0;     // in progress, that change the names in it (name_request.h)
   std::unique_ptr<DirectoryLease> lease;
   std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
   std::unique_ptr<OpenFile> file;

@@ -108,6 +108,8 @@ struct OpenFile {
 
   bool known() const { return known_at != Instant(); }
   bool unsaved() const { return write_back.dirty(); }
+  // A write lease that comes with its entry would save a commit.
+  bool is_being_written() const { return unsaved() || (descriptors > 0 && syncs > 0 && syncs < syncs_expected); }
   std::uint64_t size() const { return fresh.size_after(sending.size_after(inode.size)); }
   // A change without a lease is not shown before it is stored: another client's change may still come first.
   bool shows_changes() const { return acknowledged > write_back.stored(); }
@@ -146,6 +148,8 @@ struct OpenFile {
   Error loss{Code::internal};      // why, the last time
 
   bool created = false;  // by this mount, and not stored since
+  // Of a file that this mount has created: it is expected to be synced as often as the previous one in its directory.
+  unsigned syncs = 0, syncs_expected = 0;
   // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.
   bool pinned = false;
   bool may_be_pinned = false;  // the cluster was asked to: the file must be released

@@ -55,6 +55,7 @@ FileUse::~FileUse() {
   OpenFile& file = *inode_.file;
   if (by_ == By::descriptor && decrease(file.descriptors) == 0) {
     files_.open_.erase(file.place);
+    if (file.syncs > 0 && inode_.names != nullptr) inode_.names->directory->new_files_synced = file.syncs;
     files_.leases().end_lease(inode_);
   }
   decrease(file.uses);
@@ -242,6 +243,7 @@ OpenFiles::Descriptor OpenFiles::open_created(MountedInode& inode, Inode created
   file.content.emplace();
   file.known_at = env_.now();
   file.created = true;
+  if (inode.names != nullptr) file.syncs_expected = inode.names->directory->new_files_synced;
   ++file.states;
   inode.cached = file.inode.etag;
   return use;
@@ -316,8 +318,9 @@ void OpenFiles::write_acknowledged(FileUse& use, std::uint64_t offset, ByteView 
 }
 
 Task<Status> OpenFiles::sync(FileUse& use) {
-  // A new file is usually closed next. Then returning the lease costs no commit of its own.
-  if (use->created && use->lease.state == FileLease::State::held) leases_.end_lease(use.inode());
+  // If the file is closed next, returning the lease costs no commit of its own.
+  const bool last = use->syncs_expected > 0 && ++use->syncs == use->syncs_expected;
+  if (last && use->lease.state == FileLease::State::held) leases_.end_lease(use.inode());
   Status stored = co_await write_back_.store(use.inode());
   if (stored.ok()) stored = co_await entries_.store(use.inode());
   if (stored.is(Code::cancelled) || std::exchange(use.losses_, use->losses) == use->losses) co_return stored;

@@ -182,7 +182,7 @@ Task<Status> use_journal(Env& env, FakeKernel& kernel) {
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(3)));
   CO_ASSIGN_OR_RETURN(const WorkCosts costs,
                       co_await programs.costs_of(programs.run_transactions(*database, kTransactions), kTransactions));
-  expect_within(costs, WorkCosts{8, 6.2});
+  expect_within(costs, WorkCosts{5.2, 4.2});
   co_return Status();
 }
 
