@@ -36,7 +36,8 @@ struct Bursts {
   std::vector<BurstDirectory> directories{kBurstDirectories};
   std::map<std::uint16_t, Duration> closed;  // by the number of the file
   std::uint16_t files = 0;
-  std::uint64_t buffered = 0, removals = 0, requests = 0, unconfirmed = 0, lost = 0;
+  std::uint64_t buffered = 0, removals = 0, requests = 0, unconfirmed = 0, lost = 0, removed_together = 0;
+  std::set<Id> removed_directories;
   std::size_t silences = 0;  // that are still to come
   std::set<std::string> ended;
   bool stopping = false;
@@ -80,9 +81,9 @@ class Burst {
   }
 
   Task<Status> step() {
-    const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(27);
-    if (choice >= 25) return set_mode(name);
-    if (choice == 24) return remove_directory();
+    const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(29);
+    if (choice >= 27) return set_mode(name);
+    if (choice >= 24) return remove_directory();
     if (choice == 23) return change(Kind::exchange, name);
     if (choice >= 20) return bring(choice == 20 ? Kind::put : Kind::create, name);
     if (choice < (removes_ ? 6 : 8)) return create(name);
@@ -159,6 +160,11 @@ class Burst {
     CO_RETURN_IF_ERROR(end(operation, Status()));
     if (env_.random().chance(0.2)) CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 300));
     const node::OpenFiles::WritePosition front;
+    // As a journal: the next file in the directory then keeps its lease until it was synced as often.
+    for (std::uint64_t syncs = env_.random().chance(0.3) ? 1 + env_.random().below(2) : 0; syncs > 0; --syncs) {
+      CO_RETURN_IF_ERROR(co_await mount_.write(*created->descriptor, front, ByteVector(syncs)));
+      CO_RETURN_IF_ERROR(co_await mount_.files().sync(*created->descriptor));
+    }
     CO_RETURN_IF_ERROR(co_await mount_.write(*created->descriptor, front, burst_content(operation.file)));
     CO_RETURN_IF_ERROR(co_await mount_.files().flush(*created->descriptor));
     bursts_.closed[operation.file] = now();
@@ -216,18 +222,45 @@ class Burst {
     co_return co_await change(Kind::remove, name);
   }
 
-  // The request that removes it ends its lease, but not one of another mount.
+  // As `rm -r`. The request that removes it includes the buffered removals, and ends its lease, but not one of another
+  // mount.
   Task<Status> remove_directory() {
+    const std::unique_ptr<node::DirectoryStream> above = names_.open_directory(*directory_);
+    if (env_.random().chance(0.5)) CO_RETURN_IF_ERROR(co_await above->read(0));
+    const std::set<Id> gone = bursts_.removed_directories;
+    auto below = co_await names_.look_up(*directory_, "shared");
+    if (below.ok() && gone.contains(below->inode->id))
+      bursts_.world.violation(FailureKind::safety, "a directory is found after its removal");
     node::NewInode made;
     made.type = node::FileType::directory;
-    auto below = co_await names_.look_up(*directory_, "shared");
     if (below.is(Code::not_found)) below = co_await names_.make(*directory_, "shared", std::move(made));
     if (!below.ok()) co_return below.error();
-    const std::string name = std::to_string(++bursts_.files);
-    CO_RETURN_IF_ERROR(co_await names_.make(*below->inode, name, node::NewInode()));
+    node::MountedInode& shared = *below->inode;
+    for (int files = 0; files < 2; ++files)
+      CO_RETURN_IF_ERROR(co_await names_.make(shared, std::to_string(++bursts_.files), node::NewInode()));
     CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 300));
-    CO_RETURN_IF_ERROR(co_await names_.remove(*below->inode, name, node::RemoveWhat::file));
-    co_return co_await names_.remove(*directory_, "shared", node::RemoveWhat::directory);
+    CO_RETURN_IF_ERROR(co_await remove_files(shared));
+    if (env_.random().chance(0.2)) co_return Status();
+    const bool together = shared.lease && !shared.lease->pending.empty() && directory_->lease;
+    CO_RETURN_IF_ERROR(co_await names_.remove(*directory_, "shared", node::RemoveWhat::directory));
+    bursts_.removed_directories.insert(shared.id);
+    bursts_.removed_together += together;
+    co_return Status();
+  }
+
+  Task<Status> remove_files(node::MountedInode& directory) {
+    std::vector<std::string> files;
+    const std::unique_ptr<node::DirectoryStream> stream = names_.open_directory(directory);
+    CO_ASSIGN_OR_RETURN(node::DirectoryStream::Listed listed, co_await stream->read(0));
+    while (listed.entry != nullptr) {
+      files.push_back(listed.entry->name);
+      CO_ASSIGN_OR_RETURN(listed, co_await stream->read(listed.next));
+    }
+    for (const std::string& name : files) {
+      CO_RETURN_IF_ERROR(co_await names_.look_up(directory, name));
+      CO_RETURN_IF_ERROR(co_await names_.remove(directory, name, node::RemoveWhat::file));
+    }
+    co_return Status();
   }
 
   NameOperation& begin(Kind kind, std::size_t name) {
@@ -340,6 +373,7 @@ void check_bursts(Run& run, const Bursts& bursts) {
   run.measure("files buffered", bursts.buffered);
   run.measure("removals and renames buffered", bursts.removals);
   run.measure("names changed by requests under a lease", bursts.requests);
+  run.measure("directories removed with their files", bursts.removed_together);
   run.measure("bursts unconfirmed", bursts.unconfirmed);
   run.measure("entries lost", bursts.lost);
   for (const BurstDirectory& directory : bursts.directories) {

@@ -53,6 +53,10 @@ class BufferedEntries {
   // Both for all directories.
   Task<Status> store_all();
   Task<Status> sync_all();
+  // If the buffer has emptied the directory with a few removals and nothing else, returns these for the request that
+  // removes it. Nothing is stored there until end_removals() is told whether that has succeeded.
+  std::vector<NameChange> begin_removals(MountedInode& directory);
+  void end_removals(MountedInode& directory, bool stored);
   // Ends all leases, and returns when their entries are stored.
   Task<Status> end_leases();
   std::size_t bytes() const { return bytes_; }

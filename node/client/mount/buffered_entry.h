@@ -37,7 +37,7 @@ struct BufferedEntry {
   bool leased = false;  // it was sent while the file had later changes, and gets a write lease
 };
 
-// A stored file that the lease of its directory covers.
+// A stored file that the lease of its directory covers, or the id and the type of a subdirectory.
 struct CoveredFile {
   Inode inode;            // without manifest and uploads
   std::size_t bytes = 0;  // with them

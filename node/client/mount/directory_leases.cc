@@ -48,10 +48,20 @@ bool DirectoryLeases::is_held(const MountedInode& directory) const {
   return (directory.buffered && !directory.buffered->sent) || env_.now() < lease->confirmed + kWriteLeaseTrusted;
 }
 
-const CoveredFile* DirectoryLeases::covered(const MountedInode& directory, const std::string& name) const {
+const CoveredFile* DirectoryLeases::find(const MountedInode& directory, const std::string& name) const {
   if (!is_held(directory)) return nullptr;
   const auto found = directory.lease->stored.find(name);
   return found == directory.lease->stored.end() ? nullptr : found->second.get();
+}
+
+const CoveredFile* DirectoryLeases::covered(const MountedInode& directory, const std::string& name) const {
+  const CoveredFile* found = find(directory, name);
+  return found != nullptr && found->inode.type != FileType::directory ? found : nullptr;
+}
+
+const Inode* DirectoryLeases::subdirectory(const MountedInode& directory, const std::string& name) const {
+  const CoveredFile* found = find(directory, name);
+  return found != nullptr && found->inode.type == FileType::directory ? &found->inode : nullptr;
 }
 
 const Inode* DirectoryLeases::covered(const MountedInode& file) const {

@@ -37,6 +37,8 @@ class DirectoryLeases {
   // Null unless a lease covers the stored file. Valid until the caller waits for anything.
   const CoveredFile* covered(const MountedInode& directory, const std::string& name) const;
   const Inode* covered(const MountedInode& file) const;
+  // The same for a subdirectory, of which it covers only id and type.
+  const Inode* subdirectory(const MountedInode& directory, const std::string& name) const;
   // A request may change the file with this name.
   void uncover(MountedInode& directory, const std::string& name);
   bool is_full() const;
@@ -72,6 +74,7 @@ class DirectoryLeases {
   Event& changed() { return changed_; }
 
  private:
+  const CoveredFile* find(const MountedInode& directory, const std::string& name) const;
   DirectoryLease& add(MountedInode& directory);
   void begin_acquiring(MountedInode& directory, bool exclusive);
   Task<Status> await_end(MountedInode& directory);

@@ -167,6 +167,29 @@ Task<Status> BufferedEntries::sync_all() {
   co_return std::exchange(loss_, Status());
 }
 
+std::vector<NameChange> BufferedEntries::begin_removals(MountedInode& directory) {
+  if (!leases_.is_open(directory) || directory.buffered) return {};
+  DirectoryLease& lease = *directory.lease;
+  if (lease.storing || !lease.stored.empty() || lease.pending.size() > op::ChangeEntries::kMax) return {};
+  std::vector<NameChange> removals;
+  std::size_t bytes = 0;
+  for (const auto& [number, entry] : lease.pending) {
+    bytes += entry->removed_bytes + kRemovalBytes;
+    if (!entry->change || !entry->change->to.empty() || bytes > kEntryBatchBytes) return {};
+    removals.push_back(*entry->change);
+  }
+  lease.storing = !removals.empty();
+  return removals;
+}
+
+void BufferedEntries::end_removals(MountedInode& directory, bool stored) {
+  DirectoryLease& lease = *directory.lease;
+  while (stored && !lease.pending.empty()) remove(lease.pending.begin()->second, Status());
+  lease.storing = false;
+  begin_storing(directory);
+  leases_.return_if_done(directory);
+}
+
 void BufferedEntries::begin_storing(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
   if (directory.buffered || lease.storing || lease.due.empty() || group_.cancelled()) return;
@@ -251,7 +274,9 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
     std::size_t index = 0;
     for (const EntryPtr& entry : batch) {
       AddedEntry* stored = added.ok() && entry->created != nullptr ? &added->entries[index++] : nullptr;
-      if (added.ok() && entry->change) {
+      // The directory may have been removed together with its files, by a request whose response was lost.
+      const bool needless = added.is(Code::not_found) && entry->change && entry->change->to.empty();
+      if (needless || (added.ok() && entry->change)) {
         remove(entry, Status());
       } else if (stored != nullptr && !stored->id.is_zero()) {
         note_stored(*entry->created, std::move(*stored), go_on ? sent : Instant());

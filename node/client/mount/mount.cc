@@ -111,14 +111,17 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
   co_return entry;
 }
 
-Task<Result<Mount::Entry>> Mount::read_subdirectory(MountedInode& directory, std::string name) {
+MountedInode* Mount::find_unread(MountedInode& directory, const std::string& name) {
   const DirectoryCache::DirectoryPtr cached = directories_.find(directory.id);
   const std::optional<CachedDirectory::Entry> entry = cached ? cached->find(name) : std::nullopt;
-  if (!entry || entry->inode.type != FileType::directory) co_return Code::unsupported;
-  MountedInode& below = table_.add(directory, name, entry->inode);
-  const InodePin stays(table_, below);
-  co_await directories_.read_expected(below);
-  co_return look_up_cached(directory, name);
+  const Inode* below = entry ? &entry->inode : entries_.leases().subdirectory(directory, name);
+  if (below == nullptr || below->type != FileType::directory || directories_.find(below->id)) return nullptr;
+  MountedInode* inode = table_.find(below->id);
+  if (inode != nullptr && inode->lease) return nullptr;
+  if (inode != nullptr) table_.add(directory, name, *inode);
+  if (inode == nullptr) inode = &table_.add(directory, name, *below);
+  inode->named_at = env_.now();
+  return inode;
 }
 
 MountedInode* Mount::find_leased(MountedInode& directory, const std::string& name) {
@@ -135,6 +138,9 @@ MountedInode* Mount::find_leased(MountedInode& directory, const std::string& nam
 }
 
 Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string name) {
+  MountedInode* unread = directories_.expects_listing() ? find_unread(directory, name) : nullptr;
+  const InodePin stays(table_, unread != nullptr ? *unread : directory);
+  if (unread != nullptr) co_await directories_.read_expected(*unread);
   Result<Entry> entry = Code::unsupported;
   MountedInode* leased = find_leased(directory, name);
   if (leased != nullptr) {
@@ -145,8 +151,6 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
     entry = buffered.ok() ? Result<Entry>(tell(directory, name, **buffered)) : Result<Entry>(buffered.error());
   }
   if (entry.is(Code::unsupported)) entry = look_up_cached(directory, name);
-  if (entry.is(Code::unsupported) && directories_.expects_listing())
-    entry = co_await read_subdirectory(directory, name);
   if (entry.is(Code::unsupported)) entry = co_await request_look_up(directory, name);
   if (!entry.ok()) co_return entry;
   MountedInode& inode = *entry->inode;

@@ -135,8 +135,8 @@ class Mount {
   Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);
   // What is cached about the name under leases. `unsupported` if a request is necessary.
   Result<Entry> look_up_cached(MountedInode& directory, const std::string& name);
-  // The same after DirectoryCache::read_expected(), if the cache shows that the name belongs to a directory.
-  Task<Result<Entry>> read_subdirectory(MountedInode& directory, std::string name);
+  // The subdirectory with this name, if a lease shows it and it is not cached. Pin it at once. Otherwise null.
+  MountedInode* find_unread(MountedInode& directory, const std::string& name);
   Task<Result<Entry>> request_look_up(MountedInode& directory, std::string name);
   Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made, Change change);
   // Buffers it if possible. A file that is not buffered, and that the caller `opens`, gets a write lease if possible.

@@ -96,6 +96,25 @@ Task<Result<std::optional<Inode>>> NameChanges::request(MountedInode& directory,
   co_return std::move(after.directory);
 }
 
+Task<Result<std::optional<Inode>>> NameChanges::request_rmdir(MountedInode& directory, std::string name,
+                                                              MountedInode& removed) {
+  while (true) {
+    NameRequest inside(env_, client_, entries_, removed);
+    op::Remove removal{RemoveWhat::directory};
+    // Otherwise the request might wait for another client's lease, and hold up the return of this one.
+    if (directory.lease && !directory.lease->ended) removal.files = inside.begin_with_removals();
+    const bool has_files = !removal.files.empty();
+    if (!has_files) CO_RETURN_IF_ERROR(co_await inside.begin());
+    FileChange change(name, std::move(removal), client_.names().change(client_.timeout()));
+    change.options.lease = entries_.leases().final_use(removed);
+    const bool ends_lease = change.options.lease.has_value();
+    auto after = co_await request(directory, std::move(change));
+    if (after.ok() && ends_lease) inside.note_removed();
+    // A failure ends the lease, so the next round stores the removals by themselves.
+    if (after.ok() || !has_files || may_succeed(after.error()) || after.is(Code::cancelled)) co_return after;
+  }
+}
+
 Task<Status> NameChanges::request_remove(MountedInode& directory, std::string name, RemoveWhat what) {
   MountedInode* inode = table_.find(directory, name);
   // While the request is answered, others may notice that the name is gone.
@@ -103,12 +122,6 @@ Task<Status> NameChanges::request_remove(MountedInode& directory, std::string na
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(inode));
-  FileChange change(name, op::Remove{what}, client_.names().change(client_.timeout()));
-  std::optional<NameRequest> inside;
-  if (inode != nullptr && inode->directory() && what == RemoveWhat::directory) {
-    CO_RETURN_IF_ERROR(co_await inside.emplace(env_, client_, entries_, *inode).begin());
-    change.options.lease = entries_.leases().final_use(*inode);
-  }
   NameRequest names(env_, client_, entries_, directory);
   const Status stored = co_await names.begin();
   // Removing a stored file makes space for the buffered ones.
@@ -116,9 +129,11 @@ Task<Status> NameChanges::request_remove(MountedInode& directory, std::string na
       !stored.ok() && lacks_space(stored.error()) && inode != nullptr && !inode->buffered && !inode->directory();
   if (!frees_space) CO_RETURN_IF_ERROR(stored);
   DirectoryCache::changes(directory);
-  const bool ends_lease = change.options.lease.has_value();
-  CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await request(directory, std::move(change)));
-  if (ends_lease) entries_.leases().forget(*inode);
+  const bool is_directory = inode != nullptr && inode->directory() && what == RemoveWhat::directory;
+  Task<Result<std::optional<Inode>>> removing =
+      is_directory ? request_rmdir(directory, name, *inode)
+                   : request(directory, FileChange(name, op::Remove{what}, client_.names().change(client_.timeout())));
+  CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await std::move(removing));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
   if (last) inode->removed = std::move(last);
   names.note_name(name, false);

@@ -30,6 +30,7 @@ class NameChanges {
   Task<Result<std::optional<Inode>>> request(MountedInode& directory, FileChange change);
   Task<Result<std::optional<Inode>>> request_rename(MountedInode& directory, std::string name,
                                                     MountedInode& to_directory, op::Rename rename);
+  Task<Result<std::optional<Inode>>> request_rmdir(MountedInode& directory, std::string name, MountedInode& removed);
   Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what);
   // For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
   Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountedInode* inode);

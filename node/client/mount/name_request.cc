@@ -7,6 +7,7 @@ namespace vnetfs::node {
 NameRequest::~NameRequest() {
   if (!begun_) return;
   decrease(directory_.name_requests);
+  if (has_removals_) entries_.end_removals(directory_, removed_);
   if (directory_.lease) entries_.leases().distrust(directory_);
   entries_.leases().changed().notify_all();
 }
@@ -21,6 +22,18 @@ Task<Status> NameRequest::begin() {
   ++directory_.name_requests;
   begun_ = true;
   co_return stored;
+}
+
+std::vector<NameChange> NameRequest::begin_with_removals() {
+  std::vector<NameChange> removals = entries_.begin_removals(directory_);
+  begun_ = has_removals_ = !removals.empty();
+  if (begun_) ++directory_.name_requests;
+  return removals;
+}
+
+void NameRequest::note_removed() {
+  removed_ = true;
+  if (directory_.lease) entries_.leases().forget(directory_);
 }
 
 void NameRequest::note_name(const std::string& name, bool exists) {

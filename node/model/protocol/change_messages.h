@@ -98,7 +98,9 @@ struct Rename {
 // For a directory in `.snapshots`, deletes that snapshot.
 struct Remove {
   RemoveWhat what = RemoveWhat::file;
-  VORTEX_FIELDS(what, kExtensions)
+  // The removals of all files in a directory, which the holder of its lease has buffered. They succeed or fail with it.
+  std::vector<NameChange> files = {};
+  VORTEX_FIELDS(what, files, kExtensions)
 };
 // Removes some thousand entries of a tree. The result says whether more are left.
 struct RemoveTree {

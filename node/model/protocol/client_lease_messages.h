@@ -100,7 +100,7 @@ struct LeaseDirectoryRequest {
 };
 struct LeasedName {
   std::string name;
-  std::optional<node::Inode> inode;  // if the lease covers it
+  std::optional<node::Inode> inode;  // if the lease covers it; of a directory only id and type
   VORTEX_FIELDS(name, inode)
 };
 struct LeaseDirectoryResponse {

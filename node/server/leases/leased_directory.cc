@@ -92,6 +92,10 @@ Task<Status> LeasedDirectory::list(std::string after, net::LeaseDirectoryRespons
     listed.name = as_text(*name_in(record.key, RecordKind::entry));
     if (!lease_.exclusive || listed.name == kSnapshotsName) continue;
     CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.value));
+    if (entry.kind == EntryKind::directory) {
+      listed.inode.emplace().id = entry.id;
+      listed.inode->type = FileType::directory;
+    }
     if (!versioned && is_covered(entry, versioned)) listed.inode = std::move(entry.inode);
     inodes += listed.inode.has_value();
   }

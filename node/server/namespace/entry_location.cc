@@ -11,7 +11,7 @@ ChangeTarget ChangeTarget::beside(std::string_view other) const {
 ChangeTarget ChangeTarget::inside(const Id& id, std::string_view entry) const {
   ChangeTarget target{caller, path, FoundDirectory(id, directory.id, name), std::string(entry), above};
   target.path.names.emplace_back(entry);
-  target.above.push_back(id);
+  if (!above.empty()) target.above.push_back(id);
   return target;
 }
 

@@ -13,6 +13,7 @@
 #include "base/metrics.h"
 #include "base/task_group.h"
 #include "dht/records.h"
+#include "node/model/schema/new_entry.h"
 #include "node/model/schema/upload.h"
 #include "node/server/namespace/bucket_versioning.h"
 #include "node/server/namespace/directory_parts.h"
@@ -99,7 +100,9 @@ class Tree {
   Task<Status> charge(FoundDirectory directory, std::string name, TenantTag tenant, Duration timeout);
   using Trash = std::optional<TrashTarget>;  // none: the name is not kept in the trash
   Task<Status> unlink(ChangeTarget at, Change change, Trash trash = std::nullopt);
-  Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt);
+  // `files`: as in op::Remove.
+  Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt,
+                     std::vector<NameChange> files = std::vector<NameChange>());
   // For these two, the path of the target must have begun at the root.
   Task<Result<Inode>> delete_object(ChangeTarget at, ObjectDeletion deletion, Change change);
   // Removes the directory of the target and those above it, as far as they are implied and empty.

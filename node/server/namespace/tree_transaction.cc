@@ -142,14 +142,14 @@ bool TreeTransaction::note_if_own(const FoundDirectory& directory, const std::op
   return true;
 }
 
-Task<Status> TreeTransaction::plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own) {
+Task<Result<bool>> TreeTransaction::plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own) {
   const dht::Key key = key_of(directory, RecordKind::write_lease);
   CO_ASSIGN_OR_RETURN(const std::optional<FoundLease> found, co_await read_lease(records_, key, left()));
-  if (!found || !found->lease.is(own)) co_return Status();
+  if (!found || !found->lease.is(own)) co_return false;
   plan.erase(last_batch_key(directory, own.hold));
   own_leases_[directory] = own.hold;
   erase_directory_lease(plan, directory, found->lease);
-  co_return Status();
+  co_return true;
 }
 
 Task<Status> TreeTransaction::require_unleased(const LoadedInode& loaded) {

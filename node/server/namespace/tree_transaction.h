@@ -59,8 +59,8 @@ class TreeTransaction {
   Task<Result<Inheritance>> inheritance(EntryLocation& location);
   // Recalls the write lease that the directory was found to have, if any, and waits for it.
   Task<Status> await_lease(Id directory, std::optional<WriteLease> lease, LeaseWait wait = LeaseWait::end);
-  // Adds the end of the caller's own write lease on the directory to the plan, if it still has that.
-  Task<Status> plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own);
+  // Adds the end of the caller's own write lease on the directory to the plan. False if it has lost that.
+  Task<Result<bool>> plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own);
   // The names of a file must not change while it has a write lease. Waits until that has ended, and then fails with
   // `stale`.
   Task<Status> require_unleased(const LoadedInode& loaded);

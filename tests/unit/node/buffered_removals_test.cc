@@ -299,7 +299,61 @@ Task<Status> create_near(Env& env, MountedCluster cluster) {
   co_return co_await one.kernel.stop();
 }
 
+// Returns /top/dir, with the files a and b.
+Task<Result<MountedInode*>> make_with_files(RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/top/dir", true, Attributes(), kRemovalTimeout));
+  CO_RETURN_IF_ERROR(co_await store_text(two, "/top/dir/a", "a"));
+  CO_RETURN_IF_ERROR(co_await store_text(two, "/top/dir/b", "b"));
+  CO_ASSIGN_OR_RETURN(MountedInode * top, co_await one.kernel.find("top"));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry directory, co_await one.mount.look_up(*top, "dir"));
+  co_return directory.inode;
+}
+
+// The directory has a snapshot, so it stays.
+Task<Status> remove_kept_directory(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_with_files(one, two));
+  CO_RETURN_IF_ERROR(co_await two.client.names.create_snapshot("/top/dir", "then", kRemovalTimeout));
+  for (const std::string name : {"a", "b"}) {
+    CO_RETURN_IF_ERROR(co_await one.mount.look_up(*directory, name));
+    CO_RETURN_IF_ERROR(co_await one.mount.remove(*directory, name, RemoveWhat::file));
+  }
+  EXPECT_EQ(directory->lease->pending.size(), 2);
+  const Status removed = co_await one.mount.remove(*directory->names->directory, "dir", RemoveWhat::directory);
+  EXPECT(removed.is(Code::precondition_failed));
+  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await two.client.names.list("/top/dir", "", 9, kRemovalTimeout));
+  EXPECT((page.entries.empty() && one.mount.entries().losses() == 0));
+  co_return Status();
+}
+
+Task<Status> remove_with_wrong_files(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await make_with_files(one, two));
+  CO_ASSIGN_OR_RETURN(const Inode a, co_await two.client.names.stat("/top/dir/a", false, kRemovalTimeout));
+  CO_ASSIGN_OR_RETURN(const Inode b, co_await two.client.names.stat("/top/dir/b", false, kRemovalTimeout));
+  net::LeaseDirectoryRequest lease{.directory = "/top/dir", .exclusive = true};
+  CO_ASSIGN_OR_RETURN(lease.session, co_await two.session.session(kRemovalTimeout));
+  auto remove = [&](std::vector<NameChange> files) {
+    Change change = two.client.names.change(kRemovalTimeout);
+    change.lease = LeaseUse{LeaseStep::end, {.session = lease.session}};
+    return two.client.files.apply_for_status("/top/dir", op::Remove{RemoveWhat::directory, std::move(files)}, change);
+  };
+  const NameChange first{"a", a.version}, second{"b", b.version}, outdated{"b", b.version - 1}, above{"..", 1};
+  const std::vector<NameChange> both{first, second};
+  EXPECT((co_await remove(both)).is(Code::precondition_failed));
+  CO_RETURN_IF_ERROR(co_await two.client.files.call<net::LeaseDirectory>(lease, true, kRemovalTimeout));
+  const std::vector<std::vector<NameChange>> wrong{{first}, {first, outdated}, {first, second, first}, {above}};
+  for (const std::vector<NameChange>& files : wrong) EXPECT(!(co_await remove(files)).ok());
+  co_return co_await remove(both);
+}
+
 }  // namespace
+
+TEST_CASE("files are removed although their directory cannot be") {
+  MountRig().run(with_exclusive<remove_kept_directory>);
+}
+
+TEST_CASE("a member checks the files that are to be removed with their directory") {
+  MountRig().run(with_exclusive<remove_with_wrong_files>);
+}
 
 TEST_CASE("the files of a mount are in the partition of their directory") { MountRig().run(create_near); }
 

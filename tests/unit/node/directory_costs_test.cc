@@ -190,7 +190,7 @@ Task<Status> use_journal(Env& env, FakeKernel& kernel) {
 
 TEST_CASE("removing a tree costs a mount few requests and commits for each file") {
   run_leasing(remove_whole_tree<2, 1000, WorkCosts{0.08, 0.03}>);
-  run_leasing(remove_whole_tree<100, 5, WorkCosts{1.8, 0.7}>);
+  run_leasing(remove_whole_tree<100, 5, WorkCosts{1.1, 0.5}>);
 }
 
 TEST_CASE("reading a tree of small files costs a mount two requests for each directory") {
