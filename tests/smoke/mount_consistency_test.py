@@ -284,6 +284,31 @@ def racing(here, there, rounds):
     expect(done[0] == rounds, "the writer has failed")
 
 
+def truncated(here, there, rounds):
+    """Several programs read a file while the other machine truncates it."""
+    size, stop = 600_000, threading.Event()
+    write(here + "/f", b"x" * size)
+
+    def keep_reading():
+        while not stop.is_set():
+            os.pread(reader.fileno(), random.choice((4096, 200_000)), random.randrange(size))
+
+    others = [threading.Thread(target=keep_reading) for _ in range(3)]
+    with open(here + "/f", "r+b", buffering=0) as writer, open(there + "/f", "rb", buffering=0) as reader:
+        for other in others:
+            other.start()
+        try:
+            for number in range(rounds):
+                os.pwrite(writer.fileno(), b"x" * size, 0)
+                expect(len(os.pread(reader.fileno(), size, 0)) == size, f"round {number}: the end is missing")
+                writer.truncate(end := random.randrange(100_000, size))
+                expect(os.pread(reader.fileno(), 20_000, end - 10) == b"x" * 10, f"round {number}: bytes beyond the end")
+        finally:
+            stop.set()
+            for other in others:
+                other.join()
+
+
 def both_rename(here, there, rounds):
     """A file is opened, and then moved or removed here, while the other machine replaces it."""
     stop = threading.Event()
@@ -524,7 +549,7 @@ def wait_channel(thread):
 
 
 PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, lock_file, direct, sparse,
-         racing, both_rename, change_replaced, own_writes, tail, descriptors, privileges, git_add,
+         racing, truncated, both_rename, change_replaced, own_writes, tail, descriptors, privileges, git_add,
          suspended, beside_waiting)
 
 

@@ -145,12 +145,19 @@ Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode
 // Attributes.
 
 Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
-  // Only reads, writes and seeks name their file.
-  const Reply reply = info.fh != 0 ? Reply::to_kernel : Reply::to_program;
+  const int thread = fuse_req_ctx(request)->pid;
+  const bool own = server.sizes().is_own_thread(thread);
+  // Of the requests of programs, only reads, writes and seeks name their file.
+  const Reply reply = info.fh != 0 || own ? Reply::to_kernel : Reply::to_program;
   if (Interception::has_untold_size(inode)) co_await server.interception().tell_size(inode);
-  if (const auto known = server.attributes().status_in_call(fuse_req_ctx(request)->pid, inode))
+  if (const auto known = server.attributes().status_in_call(thread, inode))
     co_return reply_attributes(request, inode, *known, reply);
-  reply_attributes(request, inode, co_await server.files().status(inode, node::DropPages::by_reply), reply);
+  auto status = co_await server.files().status(inode, node::DropPages::by_reply);
+  if (!own && KernelSizes::may_be_too_long(inode)) {
+    co_await server.sizes().shorten(inode);
+    status = co_await server.files().status(inode, node::DropPages::by_reply);
+  }
+  reply_attributes(request, inode, status, reply);
 }
 
 // The user to whom the file must belong, if the kernel has checked that.

@@ -87,12 +87,13 @@ struct FileWatch {
   bool has_pages = false;                    // the kernel may have some
   std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
   bool asking = false;
-  bool incomplete = false;     // some were read without a change that was not acknowledged yet
-  bool grown = false;          // another client has extended the file since pages were last dropped
-  bool shrunk = false;         // or has truncated it
-  Instant leased_at{};         // when a lease showed last that the file had not changed
-  Instant ranges_dropped{};    // when only some pages were dropped last
-  std::list<FileRange> reads;  // that wait for chunks
+  bool incomplete = false;  // some were read without a change that was not acknowledged yet
+  bool grown = false;       // another client has extended the file since pages were last dropped
+  bool shrunk = false;      // or has truncated it
+  std::uint64_t truncations = 0, truncations_told = 0;  // by other clients: those seen, and those that the kernel knows
+  Instant leased_at{};                                  // when a lease showed last that the file had not changed
+  Instant ranges_dropped{};                             // when only some pages were dropped last
+  std::list<FileRange> reads;                           // that wait for chunks
   RecentReads recent_reads;
 };
 

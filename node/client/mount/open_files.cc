@@ -182,6 +182,7 @@ Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   inode.cached = use->inode.etag;
   if (use->shown_size() < size) {
     use->watch.shrunk = true;
+    ++use->watch.truncations;
     if (drop == DropPages::by_reply && use->watch.ranges_dropped < asked) co_return Status();
   }
   if (drop != DropPages::later) {
