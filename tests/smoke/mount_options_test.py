@@ -190,6 +190,44 @@ def kernel_requests(cluster):
     cluster.run("snapshot", "delete", "/counted", "kept")
 
 
+def relaxed(cluster, other):
+    """The kernel keeps the names of directories. That hides neither a removal, nor anything that concerns files."""
+    deep = "/relaxed/a/b/c/d"
+    os.makedirs(other + deep)
+    with mounted(cluster, "relaxed", "--consistency", "relaxed") as top:
+        for number in range(20):
+            if number % 2:
+                shutil.rmtree(other + "/relaxed/a")
+                fails(errno.ENOENT, os.stat, top + deep)
+                os.makedirs(other + deep)
+            write(f"{other}{deep}/new", b"%d" % number)
+            os.rename(f"{other}{deep}/new", f"{other}{deep}/f")
+            expect(read(f"{top}{deep}/f") == b"%d" % number, f"round {number}: an old file")
+        os.rename(other + "/relaxed/a", other + "/relaxed/moved")
+        until("a directory keeps its former name", lambda: not os.path.exists(top + deep))
+        os.rename(other + "/relaxed/moved", other + "/relaxed/a")
+
+        def has_few_requests():
+            before = requests_so_far()
+            for _ in range(1000):
+                os.stat(f"{top}{deep}/f")
+            return requests_so_far() - before < 2100
+
+        def requests_so_far():
+            write(top + "/mark", b"x")
+            marks.append(1)
+            return reported(cluster, top, "bytes_written", lambda count: count == len(marks))["operations"]
+
+        marks = []
+        until("stat() at depth 6 takes more than two requests", has_few_requests)
+        subprocess.run(["git", "init", "-q", top + "/relaxed/git"], check=True)
+        git = ["git", "-c", "user.name=a", "-c", "user.email=a@example.com", "-c", "maintenance.auto=false", "-C"]
+        for place in (top, other) * 4:
+            subprocess.run([*git, place + "/relaxed/git", "commit", "-q", "--allow-empty", "-m", place], check=True)
+        count = subprocess.check_output([*git, top + "/relaxed/git", "rev-list", "--count", "HEAD"])
+        expect(int(count) == 8, f"{int(count)} of 8 commits are left")
+
+
 def install(cluster, programs):
     """Makes the programs and FUSE accessible to all users, and mount.vortex to mount(8), in this namespace."""
     place = cluster.file("installed")
@@ -496,7 +534,7 @@ def main():
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
                                      (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster),
                                      (patched_pages, cluster, one, two), (beside_writer, cluster, one),
-                                     (kernel_requests, cluster), (many_names, cluster)):
+                                     (kernel_requests, cluster), (relaxed, cluster, one), (many_names, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:
