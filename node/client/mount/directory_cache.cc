@@ -4,6 +4,7 @@
 
 #include "base/deadline.h"
 #include "base/decrease.h"
+#include "node/client/mount/buffered_entry.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/protocol/cached_directories.h"
 #include "node/model/schema/snapshot.h"
@@ -33,6 +34,11 @@ constexpr Duration kReadAgain = kDirectoryCacheTtl * 3 / 4;
 constexpr Duration kKernelCacheMax = seconds(2);
 constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
 constexpr Duration kIdle = kDirectoryCacheTtl;
+
+// The stored entries are not what programs have made of them.
+bool has_buffered_changes(const MountedInode& directory) {
+  return directory.buffered || (directory.lease && !directory.lease->pending.empty());
+}
 
 bool is_worth_reading(const MountedInode& directory, std::size_t names) {
   return names <= kNamesAlwaysRead + kNamesForMiss * directory.misses;
@@ -64,10 +70,10 @@ DirectoryCache::DirectoryPtr DirectoryCache::find(const Id& directory) {
   if (now >= until_ || found == cached_.end()) return nullptr;
   DirectoryPtr cached = found->second.directory;
   const Duration age = now - cached->read;
-  if (age >= kDirectoryCacheTtl) return nullptr;
+  MountedInode* inode = table_.find(directory);
+  if (age >= kDirectoryCacheTtl || (inode != nullptr && has_buffered_changes(*inode))) return nullptr;
   found->second.used = used_ = now;
-  if (age >= kReadAgain)
-    if (MountedInode* inode = table_.find(directory)) begin_reading(*inode);
+  if (age >= kReadAgain && inode != nullptr) begin_reading(*inode);
   return cached;
 }
 
@@ -152,7 +158,10 @@ Task<void> DirectoryCache::stop_reading(Id directory) {
 void DirectoryCache::begin_reading(MountedInode& directory) {
   const Instant now = env_.now();
   // No read lease covers the former, and it would recall the write lease of the latter.
-  if (directory.snapshot || directory.lease || (directory.file && directory.file->lease.in_inode)) return;
+  if (directory.snapshot || (directory.file && directory.file->lease.in_inode)) return;
+  // These are about to be changed.
+  if (has_buffered_changes(directory)) return;
+  if (directory.lease && (directory.lease->state != DirectoryLease::State::held || directory.lease->ended)) return;
   if (now < directory.cache_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
   if (!reading_.try_emplace(directory.id, false).second) return;
   used_ = now;

@@ -33,13 +33,15 @@ constexpr std::size_t kEntriesAtOnce = 1000;
 // An access key may use as much as it leaves to the others, as in net/load.h: a single one gets half.
 constexpr bool fits(std::size_t max, std::size_t all, std::size_t of_key) { return all < max && of_key < max - all; }
 
-// The end of a write lease would recall the read lease. So that of a directory is ended first, and a file that is being
-// written gets none: then the result is false.
-Task<Result<bool>> prepare_lease(Tree& tree, Id id, Duration timeout) {
+// The end of a write lease would recall the read lease. So that of a directory is ended first, unless it has the hold
+// `own`. A file that is being written gets none: then the result is false.
+Task<Result<bool>> prepare_lease(Tree& tree, Id id, std::optional<Id> own, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const auto header, co_await tree.records().get(key_of(id, RecordKind::header), timeout));
   if (!header) co_return Error(Code::unsupported, "only an inode with a record of its own can be kept");
   if (const Result<Inode> file = decode_record<Inode>(header->value); file.ok()) co_return !file->lease;
-  CO_RETURN_IF_ERROR(co_await tree.list(id, std::string(), 1, timeout));
+  ListOptions how;
+  how.hold = own;
+  CO_RETURN_IF_ERROR(co_await tree.list(id, std::string(), 1, timeout, how));
   co_return true;
 }
 
@@ -223,9 +225,13 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   Namespace& names = files_.names();
   CO_ASSIGN_OR_RETURN(const Id directory, co_await names.file_id(caller, request.path, Permission::read, timeout));
   if (!client->directories.contains(directory) && !has_space(*client)) co_return response;
+  // The handle that came with a write lease names it.
+  CO_ASSIGN_OR_RETURN(const Resolved at,
+                      co_await names.resolve(caller, request.path, Permission::read, FollowSymlinks::no, timeout));
+  caller.lease = at.caller.lease;
   auto is_held = [this](const Id& key) { return leases_.held(key) != 0; };
   if (!std::ranges::all_of(keys_of(directory), is_held)) {
-    CO_ASSIGN_OR_RETURN(const bool quiet, co_await prepare_lease(names.tree(), directory, timeout));
+    CO_ASSIGN_OR_RETURN(const bool quiet, co_await prepare_lease(names.tree(), directory, caller.lease, timeout));
     if (!quiet) co_return response;
     Status acquired = co_await leases_.acquire(keys_of(directory), std::min(timeout, kAcquireTimeout));
     if (acquired.is(Code::cancelled)) co_return Code::cancelled;

@@ -90,6 +90,19 @@ class NamePrograms {
     co_return Status();
   }
 
+  // As a compiler in the directory of its sources, which are named 0 to 9.
+  Task<Status> compile(MountedInode& directory, int objects) {
+    for (int object = 0; object < objects; ++object) {
+      for (int header = 0; header < 200; ++header) {
+        CO_RETURN_IF_ERROR(co_await read_tree(directory, std::to_string(header % 10)));
+        CO_RETURN_IF_ERROR(co_await sleep_for(env_, milliseconds(2)));
+      }
+      CO_RETURN_IF_ERROR(co_await mount_.make(directory, "object" + std::to_string(object), NewInode()));
+      EXPECT((object == 0 || directory.lease));
+    }
+    co_return Status();
+  }
+
  private:
   WorkCosts costs_so_far() {
     auto counted = [](Env& env, const char* name) { return double(env.metrics().counter(name, "").value()); };
@@ -157,6 +170,18 @@ Task<Status> read_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> build_in_tree(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr int kObjects = 20;
+  NamePrograms maker(env, one), compiler(env, two);
+  CO_RETURN_IF_ERROR(co_await maker.costs_of(maker.make_tree(1, 10), 1));
+  CO_ASSIGN_OR_RETURN(MountedInode * tree, co_await two.find("tree"));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry sources, co_await two.mount.look_up(*tree, "0"));
+  CO_ASSIGN_OR_RETURN(const WorkCosts costs,
+                      co_await compiler.costs_of(compiler.compile(*sources.inode, kObjects), kObjects));
+  expect_within(costs, WorkCosts{30, 2});
+  co_return Status();
+}
+
 Task<Status> read_snapshot(Env& env, FakeKernel& kernel) {
   NamePrograms programs(env, kernel);
   CO_RETURN_IF_ERROR(co_await programs.make_tree(1, 1));
@@ -196,6 +221,8 @@ TEST_CASE("removing a tree costs a mount few requests and commits for each file"
 TEST_CASE("reading a tree of small files costs a mount two requests for each directory") {
   run_leasing(read_whole_tree);
 }
+
+TEST_CASE("a mount keeps the files of a directory in which it creates others") { run_leasing(build_in_tree); }
 
 TEST_CASE("a mount does not ask whether an open file of a snapshot has changed") { run_leasing(read_snapshot); }
 
