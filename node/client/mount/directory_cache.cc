@@ -20,6 +20,8 @@ constexpr std::size_t kDirectoriesAtOnce = 8, kReadingMax = 4096;
 constexpr Duration kReadTimeout = seconds(5);
 // How long programs wait for that, and how long after a listing the next one is expected.
 constexpr Duration kReadAwaited = milliseconds(100), kWalkPause = seconds(1);
+// A walk goes on after a directory with at most so many names, also if no program lists that.
+constexpr std::size_t kWalkedNamesMax = 256;
 // A directory is read after so many misses, each of them within this time after the one before.
 constexpr unsigned kMissesMin = 8;
 constexpr Duration kMissesForgotten = std::chrono::minutes(5);
@@ -131,11 +133,11 @@ Task<void> DirectoryCache::prepare_listing(MountedInode& directory) {
     missed(directory, Miss::listing);
     (void)(co_await with_timeout<void>(env_, kReadAwaited, await_reading(directory.id))).ok();
   }
-  listing_expected_until_ = env_.now() + kWalkPause;
+  walk_until_ = env_.now() + kWalkPause;
 }
 
 Task<void> DirectoryCache::read_expected(MountedInode& directory) {
-  listing_expected_until_ = Instant();
+  walk_until_ = Instant();
   if (find(directory.id) || !is_worth_reading(directory, directory.names_seen)) co_return;
   begin_reading(directory);
   (void)(co_await with_timeout<void>(env_, kReadAwaited, await_reading(directory.id))).ok();
@@ -183,6 +185,8 @@ Task<void> DirectoryCache::read(MountedInode& directory) {
   const Instant now = env_.now();
   read_.notify_all();
   if (read.ok() && !recalled && client == number_) {
+    const bool first = directory.directory() && directory.cache_after == Instant();
+    if (first && cached->size() <= kWalkedNamesMax) walk_until_ = now + kWalkPause;
     directory.refusals = 0;
     directory.misses = 0;
     directory.cache_after = cached->read + (now - cached->read) * kReadShare;

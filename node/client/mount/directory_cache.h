@@ -52,8 +52,9 @@ class DirectoryCache {
   void missed(MountedInode& inode);
   // Before a listing. Waits for a short time if the directory is being read.
   Task<void> prepare_listing(MountedInode& directory);
-  // A program that walks a tree lists the directory that it looks up after a listing. So the first one is read at once.
-  bool expects_listing() const { return env_.now() < listing_expected_until_; }
+  // A program seems to walk a tree: it has just listed a directory, or had a small one read. So the next one that it
+  // looks up is read at once.
+  bool is_walking() const { return env_.now() < walk_until_; }
   Task<void> read_expected(MountedInode& directory);
   // This mount changes the directory, so that keeping it would only cause recalls.
   static void changes(MountedInode& directory) { directory.misses = 0; }
@@ -93,7 +94,7 @@ class DirectoryCache {
   std::uint64_t number_ = 0;    // of this client on that node; 0: not known yet
   Instant until_{};             // when everything that is cached becomes unusable, unless the node extends it
   Instant used_{};
-  Instant listing_expected_until_{};
+  Instant walk_until_{};
   bool watching_ = false;
   Event watched_, read_;
   TaskGroup group_;

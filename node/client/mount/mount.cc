@@ -138,7 +138,7 @@ MountedInode* Mount::find_leased(MountedInode& directory, const std::string& nam
 }
 
 Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string name) {
-  MountedInode* unread = directories_.expects_listing() ? find_unread(directory, name) : nullptr;
+  MountedInode* unread = directories_.is_walking() ? find_unread(directory, name) : nullptr;
   const InodePin stays(table_, unread != nullptr ? *unread : directory);
   if (unread != nullptr) co_await directories_.read_expected(*unread);
   Result<Entry> entry = Code::unsupported;
@@ -154,7 +154,7 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
   if (entry.is(Code::unsupported)) entry = co_await request_look_up(directory, name);
   if (!entry.ok()) co_return entry;
   MountedInode& inode = *entry->inode;
-  if (entry->requested && inode.directory() && directories_.expects_listing()) {
+  if (entry->requested && inode.directory() && directories_.is_walking()) {
     co_await directories_.read_expected(inode);
     entry->requested = false;
   } else if (leased == nullptr && !inode.file && entries_.inode(inode) == nullptr) {

@@ -68,6 +68,16 @@ class NamePrograms {
     co_return Status();
   }
 
+  // As `git status`, which knows the names.
+  Task<Status> check_tree(int directories, int files) {
+    for (int number = 0; number < directories * files; ++number) {
+      CO_ASSIGN_OR_RETURN(MountedInode * top, co_await find(mount_.root(), "tree"));
+      CO_ASSIGN_OR_RETURN(MountedInode * below, co_await find(*top, std::to_string(number / files)));
+      CO_RETURN_IF_ERROR(co_await find(*below, std::to_string(number % files)));
+    }
+    co_return Status();
+  }
+
   // As SQLite with a rollback journal.
   Task<Status> run_transactions(OpenFiles::Use& database, int count) {
     MountedInode& root = mount_.root();
@@ -170,6 +180,16 @@ Task<Status> read_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> check_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr int kDirectories = 100, kFiles = 10;
+  NamePrograms maker(env, one), reader(env, two);
+  CO_RETURN_IF_ERROR(co_await maker.costs_of(maker.make_tree(kDirectories, kFiles), 1));
+  CO_ASSIGN_OR_RETURN(const WorkCosts costs,
+                      co_await reader.costs_of(reader.check_tree(kDirectories, kFiles), kDirectories));
+  expect_within(costs, WorkCosts{2, 0.1});
+  co_return Status();
+}
+
 Task<Status> build_in_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   constexpr int kObjects = 20;
   NamePrograms maker(env, one), compiler(env, two);
@@ -220,6 +240,10 @@ TEST_CASE("removing a tree costs a mount few requests and commits for each file"
 
 TEST_CASE("reading a tree of small files costs a mount two requests for each directory") {
   run_leasing(read_whole_tree);
+}
+
+TEST_CASE("checking the files of a tree costs a mount few requests for each directory") {
+  run_leasing(check_whole_tree);
 }
 
 TEST_CASE("a mount keeps the files of a directory in which it creates others") { run_leasing(build_in_tree); }
