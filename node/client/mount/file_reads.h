@@ -32,7 +32,7 @@ class FileReads : OpenFilesPart {
   void keep_edits(OpenFile& file, const WriteBuffer& edits);
   std::shared_ptr<VersionReader> make_reader(const OpenFile& file);
 
-  ChunkCache chunks_{ChunkCache::Limits()};
+  ChunkCache chunks_{ChunkCache::Limits(), options_.disk_cache};
   std::size_t edit_bytes_ = 0;  // at least those that all readers keep
 };
 

@@ -6,6 +6,8 @@
 
 namespace vnetfs::node {
 
+class DiskCache;
+
 struct OpenFilesOptions {
   Duration store_after = seconds(1);
   // Memory for changes that are not stored yet. Programs that write wait when it is used up.
@@ -16,6 +18,7 @@ struct OpenFilesOptions {
   Duration pin_after = seconds(2);
   // The locks of a file are leased with this request for one in quick succession. 0: never.
   unsigned lock_lease_after = 0;
+  DiskCache* disk_cache = nullptr;  // if set, it must outlive the mount
 
   OpenFilesOptions() {}
 };

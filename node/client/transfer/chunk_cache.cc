@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "base/decrease.h"
+#include "node/client/transfer/disk_cache.h"
 
 namespace vnetfs::node {
 
@@ -23,6 +24,7 @@ std::optional<Buffer> ChunkCache::content(const ChunkId& chunk, std::uint64_t of
 
 void ChunkCache::add_content(const ChunkId& chunk, std::uint64_t offset, Buffer bytes) {
   if (content(chunk, offset, bytes.size())) return;
+  if (disk_ != nullptr) disk_->add(chunk, offset, bytes);
   // It may be a part of a much larger buffer.
   if (bytes.size() < chunker::kBlockSize) bytes = Buffer::copy_of(bytes);
   Content known = content_.take(chunk).value_or(Content());

@@ -12,21 +12,28 @@
 
 namespace vnetfs::node {
 
+class DiskCache;
+
 class ChunkCache {
  public:
   // Content has a limit of its own, so that a scan does not evict the nodes and indexes that every read needs.
   struct Limits {
     std::size_t content_bytes = 32 * kMiB, node_bytes = 16 * kMiB, index_bytes = 8 * kMiB;
   };
-  explicit ChunkCache(Limits limits)
-      : chunk_bytes_max_(limits.content_bytes / 2),
+  // `disk` may be null, and must outlive it.
+  explicit ChunkCache(Limits limits, DiskCache* disk = nullptr)
+      : disk_(disk),
+        chunk_bytes_max_(limits.content_bytes / 2),
         content_(limits.content_bytes),
         nodes_(limits.node_bytes),
         indexes_(limits.index_bytes) {}
 
   // A range of the uncompressed content, if one call of add_content() has added all of it.
   std::optional<Buffer> content(const ChunkId& chunk, std::uint64_t offset, std::uint64_t length) const;
+  // Also adds it to the disk cache.
   void add_content(const ChunkId& chunk, std::uint64_t offset, Buffer bytes);
+  // Where to look for content that is not in memory. May be null.
+  DiskCache* disk() const { return disk_; }
 
   // These return null if there is none. The result is valid until the next change of the cache.
   const ByteVector* node(const ChunkId& node) const { return nodes_.find(node); }
@@ -42,6 +49,7 @@ class ChunkCache {
     std::size_t cost = 0;
   };
 
+  DiskCache* const disk_;
   const std::size_t chunk_bytes_max_;
   LruCache<ChunkId, Content> content_;
   LruCache<ChunkId, ByteVector> nodes_;

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "base/hash.h"
 #include "base/pool.h"
 #include "chunker/blocks.h"
 #include "chunker/form.h"
 #include "chunker/pack.h"
 #include "chunker/unpack.h"
 #include "node/client/transfer/chunk_cache.h"
+#include "node/client/transfer/disk_cache.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/manifest_walk.h"
@@ -32,6 +34,11 @@ bool suits_blocks(const chunker::Extent& extent, std::uint64_t count) {
   const std::uint64_t size_min = std::max<std::uint64_t>(extent.stored_size, extent.chunk_offset + extent.length);
   return extent.compressed && small_part && size_min > 2 * std::max(count, chunker::kBlockSize);
 }
+
+DiskCache* disk_behind(const ChunkCache* cache) { return cache != nullptr ? cache->disk() : nullptr; }
+
+// Names the bytes that a member reads for a layout. A chunk could have the id of the layout itself.
+Id content_of_layout(ByteView layout) { return hmac_sha256(as_bytes("layout"), layout); }
 
 // The content of a whole chunk that has been verified.
 Result<Buffer> unpack_whole(const ChunkId& chunk, const StoredBytes& whole) {
@@ -152,6 +159,10 @@ Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t fil
 Task<Result<Buffer>> ChunkReader::read_across(chunker::Extent extent, std::uint64_t file_offset) {
   if (cache_ != nullptr)
     if (auto cached = cache_->content(extent.chunk, extent.chunk_offset, extent.length)) co_return *cached;
+  if (DiskCache* disk = disk_behind(cache_)) {
+    const std::optional<Buffer> cached = co_await disk->read(extent.chunk, extent.chunk_offset, extent.length);
+    if (cached) co_return *cached;
+  }
   const auto token = holders_.tokens() ? holders_.tokens()->find(extent.chunk) : std::nullopt;
   if (token && ChunkGrant::withhold_data(*token)) co_return Code::permission_denied;
   CO_ASSIGN_OR_RETURN(const Buffers buffers, co_await read_chunk(extent, file_offset, 0, extent.length));
@@ -163,6 +174,11 @@ Task<Result<Buffers>> ChunkReader::read_buffers(chunker::Extent extent, std::uin
   CHECK(from + count <= extent.length);
   if (cache_ != nullptr)
     if (auto cached = cache_->content(extent.chunk, extent.chunk_offset + from, count)) co_return Buffers(1, *cached);
+  DiskCache* const disk = disk_behind(cache_);
+  if (disk != nullptr) {
+    const std::optional<Buffer> cached = co_await disk->read(extent.chunk, extent.chunk_offset + from, count);
+    if (cached) co_return Buffers(1, *cached);
+  }
   TokenCache* tokens = holders_.tokens();
   const bool may_ask = tokens && !file_.layout.empty();
   std::optional<net::ChunkToken> token;
@@ -171,9 +187,15 @@ Task<Result<Buffers>> ChunkReader::read_buffers(chunker::Extent extent, std::uin
     auto bytes = co_await read_chunk(extent, file_offset, from, count);
     if (!may_ask || !bytes.is(Code::permission_denied)) co_return bytes;
   }
+  if (disk != nullptr) {
+    const std::optional<Buffer> cached =
+        co_await disk->read(content_of_layout(file_.layout), file_offset + from, count);
+    if (cached) co_return Buffers(1, *cached);
+  }
   const StoredRange in_file{FileLayout::id_of(file_.layout), file_offset + from, count, false};
   WantedBytes part{.range = in_file, .part_of = extent.chunk, .layout = file_.layout};
   CO_ASSIGN_OR_RETURN(StoredBytes held, co_await get(std::move(part)));
+  if (disk != nullptr) disk->add(content_of_layout(file_.layout), file_offset + from, concatenate(held.buffers));
   co_return std::move(held.buffers);
 }
 
@@ -252,6 +274,7 @@ Task<Result<Buffer>> ChunkReader::read_plain(std::shared_ptr<Plain> entry, chunk
   if (plain.is(Code::cancelled)) co_return plain;
   const bool kept = plain.ok() && plain->size() != count && keep_chunks_;
   if (kept && cache_ != nullptr) cache_->add_content(extent.chunk, 0, *plain);
+  if (DiskCache* disk = disk_behind(cache_); disk != nullptr && plain.ok() && !kept) disk->add(extent.chunk, 0, *plain);
   if (!kept || cache_ != nullptr) plain_.erase(extent.chunk);
   entry->bytes.emplace(plain);
   co_return plain;
