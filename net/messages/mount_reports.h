@@ -17,17 +17,21 @@ struct MountCounts {
   std::uint64_t bytes_read = 0, bytes_written = 0;
   std::uint64_t errors = 0;  // requests that failed because of the cluster: unreachable, full or damaged
   std::uint64_t losses = 0;  // how often the changes of a file were given up
+  // Of the disk cache: ranges that were read from it, ranges that were fetched instead, and damage or errors.
+  std::uint64_t cache_hits = 0, cache_misses = 0, cache_failures = 0;
   bool operator==(const MountCounts&) const = default;
-  VORTEX_FIELDS(operations, bytes_read, bytes_written, errors, losses, kExtensions)
+  VORTEX_FIELDS(operations, bytes_read, bytes_written, errors, losses, kExtensions, cache_hits, cache_misses,
+                cache_failures)
 };
 struct MountActivity {
   std::string host, mount_point;
   MountCounts total;
   MountCounts recent;  // since the previous report, which was `recent_ms` ago
   std::uint64_t recent_ms = 0;
-  std::uint64_t buffered = 0;  // bytes that are not stored yet
-  std::uint64_t waiting = 0;   // requests of the kernel that are not answered yet
-  VORTEX_FIELDS(host, mount_point, total, recent, recent_ms, buffered, waiting, kExtensions)
+  std::uint64_t buffered = 0;                     // bytes that are not stored yet
+  std::uint64_t waiting = 0;                      // requests of the kernel that are not answered yet
+  std::optional<std::uint64_t> cache_bytes = {};  // the size of its disk cache, if it has one
+  VORTEX_FIELDS(host, mount_point, total, recent, recent_ms, buffered, waiting, kExtensions, cache_bytes)
 };
 
 // To any member, which keeps the report for some seconds.

@@ -60,6 +60,11 @@ void put_activity(nlohmann::json& mount, const net::MountActivity& activity) {
   mount["operations_s"] = per_second(activity, activity.recent.operations);
   mount["read_bytes_s"] = per_second(activity, activity.recent.bytes_read);
   mount["written_bytes_s"] = per_second(activity, activity.recent.bytes_written);
+  if (!activity.cache_bytes) return;
+  mount["cache_bytes"] = *activity.cache_bytes;
+  mount["cache_hits"] = activity.total.cache_hits;
+  mount["cache_misses"] = activity.total.cache_misses;
+  mount["cache_failures"] = activity.total.cache_failures;
 }
 
 std::string busiest_mounts(const MountActivities& all) {

@@ -13,6 +13,9 @@ net::MountCounts increase(net::MountCounts now, const net::MountCounts& before) 
   now.bytes_written -= before.bytes_written;
   now.errors -= before.errors;
   now.losses -= before.losses;
+  now.cache_hits -= before.cache_hits;
+  now.cache_misses -= before.cache_misses;
+  now.cache_failures -= before.cache_failures;
   return now;
 }
 

@@ -40,8 +40,14 @@ MountReports::MountReports(Env& env, std::size_t limit_scale)
       errors_(env.metrics().counter("vortex_mount_errors_total",
                                     "Requests to mounts that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT")),
       losses_(env.metrics().counter("vortex_mount_losses_total", "Times that mounts dropped the changes of a file")),
+      cache_hits_(env.metrics().counter("vortex_mount_cache_hits_total", "Ranges that mounts read from disk caches")),
+      cache_misses_(env.metrics().counter("vortex_mount_cache_misses_total",
+                                          "Ranges that mounts with a disk cache fetched from the cluster")),
+      cache_failures_(env.metrics().counter("vortex_mount_cache_failures_total",
+                                            "Damaged ranges, errors and timeouts in the disk caches of mounts")),
       mounts_(env.metrics().gauge("vortex_mounts_reporting", "Mounts that report to this node")),
       buffered_(env.metrics().gauge("vortex_mount_buffered_bytes", "Bytes written to mounts and not stored yet")),
+      cache_bytes_(env.metrics().gauge("vortex_mount_cache_bytes", "Bytes in the disk caches of mounts")),
       tasks_(env.loop()) {}
 
 void MountReports::serve(net::Dispatcher& dispatcher, FileService& files) {
@@ -61,6 +67,9 @@ Status MountReports::add(const std::string& access_key, const Id& session, net::
   bytes_written_.add(activity.recent.bytes_written);
   errors_.add(activity.recent.errors);
   losses_.add(activity.recent.losses);
+  cache_hits_.add(activity.recent.cache_hits);
+  cache_misses_.add(activity.recent.cache_misses);
+  cache_failures_.add(activity.recent.cache_failures);
   reports_[session] = {access_key, std::move(activity), env_.now()};
   if (!tasks_.cancelled() && !std::exchange(expiring_, true)) tasks_.spawn(expire());
   return Status();
@@ -86,10 +95,14 @@ Task<void> MountReports::expire() {
     if (!slept.ok()) break;
     const Instant now = env_.now();
     std::erase_if(reports_, [now](const auto& report) { return now - report.second.at >= kKeptFor; });
-    std::uint64_t buffered = 0;
-    for (const auto& [session, report] : reports_) buffered += report.activity.buffered;
+    std::uint64_t buffered = 0, cached = 0;
+    for (const auto& [session, report] : reports_) {
+      buffered += report.activity.buffered;
+      cached += report.activity.cache_bytes.value_or(0);
+    }
     mounts_.set(reports_.size());
     buffered_.set(buffered);
+    cache_bytes_.set(cached);
   }
   expiring_ = false;
 }

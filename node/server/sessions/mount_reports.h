@@ -41,7 +41,8 @@ class MountReports {
   Env& env_;
   const std::size_t mounts_max_;
   Counter &operations_, &bytes_read_, &bytes_written_, &errors_, &losses_;
-  Gauge &mounts_, &buffered_;
+  Counter &cache_hits_, &cache_misses_, &cache_failures_;
+  Gauge &mounts_, &buffered_, &cache_bytes_;
   std::map<Id, Reported> reports_;  // by session id
   bool expiring_ = false;           // expire() is running
   TaskGroup tasks_;
