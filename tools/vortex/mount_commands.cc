@@ -4,11 +4,14 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "base/units.h"
 #include "node/client/mount/activity_reports.h"
 #include "node/client/remote/client_session.h"
 #include "node/client/remote/space_left.h"
+#include "node/client/transfer/disk_cache.h"
 #include "tools/cli/output.h"
 #include "tools/mount/background.h"
+#include "tools/mount/cache_directory.h"
 #include "tools/mount/fuse_server.h"
 #include "tools/mount/mount_point.h"
 #include "tools/mount/mounted_path.h"
@@ -28,6 +31,13 @@ constexpr Duration kMountConnectsAgain = milliseconds(250);
 constexpr unsigned kDirectoriesLeasedAfter = 2;
 // A single lock, as of a script that must not run twice, gains nothing from a lease.
 constexpr unsigned kLocksLeasedAfter = 3;
+constexpr std::uint64_t kCacheSizeMin = 2 * kChunkSizeMax;
+
+struct CacheSettings {
+  std::string directory;
+  std::uint64_t bytes_max = 0;
+  node::AccessKeyText key;
+};
 
 // Asks the nodes for their space, and keeps the answer for some seconds.
 class SpaceReader {
@@ -117,8 +127,32 @@ Result<mount::AttributeOptions> attribute_options(const cli::Invocation& invocat
   return options;
 }
 
+// Nothing without --cache-dir.
+Result<std::optional<CacheSettings>> cache_settings(const cli::Invocation& invocation, const std::string& mountpoint,
+                                                    cli::Output& out) {
+  const std::optional<std::string> given = invocation.text("--cache-dir");
+  if (!given && invocation.has("--cache-size")) return Error(Code::invalid_argument, "--cache-size needs --cache-dir");
+  if (!given) return std::optional<CacheSettings>();
+  const Result<std::uint64_t> size = parse_size(invocation.text("--cache-size").value_or("10GiB"));
+  if (!size.ok() || *size < kCacheSizeMin)
+    return Error(Code::invalid_argument, "--cache-size must be a size of at least " + format_size(kCacheSizeMin));
+  ASSIGN_OR_RETURN(const auto connection, cli::connection_settings(invocation, cli::process_environment(), out));
+  ASSIGN_OR_RETURN(std::string directory, mount::prepare_cache_directory(*given, mountpoint));
+  return std::optional(CacheSettings{std::move(directory), *size, connection.key});
+}
+
+net::MountActivity with_cache_figures(net::MountActivity activity, const node::DiskCache* cache) {
+  if (cache == nullptr) return activity;
+  activity.cache_bytes = cache->bytes();
+  activity.total.cache_hits = cache->counts().hits;
+  activity.total.cache_misses = cache->counts().misses;
+  activity.total.cache_failures = cache->counts().failures;
+  return activity;
+}
+
+// `cache` may be null.
 Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation& invocation, cli::Output& out,
-                   mount::Background& background) {
+                   mount::Background& background, node::DiskCache* cache) {
   const std::string path = invocation.text("--path").value_or("/");
   SpaceReader space(remote);
   mount::TrashView trash(remote.env, remote.files, remote.names, path, remote.timeout);
@@ -140,6 +174,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   files.path = path;
   files.timeout = remote.timeout;
   files.files.lock_lease_after = kLocksLeasedAfter;
+  files.files.disk_cache = cache;
   if (invocation.text("--sync") != "close") files.entries.lease_after = kDirectoriesLeasedAfter;
   node::ClientSession session(remote.env, remote.session, remote.files, description_of(directory));
   node::Mount mounted(remote.env, remote.files, remote.names, session, remote.holders, *server, std::move(files));
@@ -148,7 +183,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   if (done.ok()) done = server->mount();
   if (done.ok()) {
     if (!invocation.has("--timeout")) mounted.wait_out_outages();
-    std::function<net::MountActivity()> activity = [&server] { return server->activity(); };
+    std::function<net::MountActivity()> activity = [&] { return with_cache_figures(server->activity(), cache); };
     tasks.spawn(node::report_activity(remote.env, session, description_of(directory), std::move(activity)));
     std::function<void()> ready = [&background] { background.ready(); };
     done = co_await server->serve(mounted, std::move(ready));
@@ -160,11 +195,26 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   co_return done.ok() ? stored : done;
 }
 
+Task<Status> serve_with_cache(Remote& remote, std::string directory, const cli::Invocation& invocation,
+                              cli::Output& out, mount::Background& background, const CacheSettings& settings) {
+  node::DiskCache cache(remote.env, settings.directory, settings.bytes_max, settings.key);
+  Status done = co_await cache.start();
+  if (done.is(Code::in_use))
+    done = Error(Code::in_use, "another mount uses the cache " + settings.directory + "; give each its own directory");
+  if (done.ok()) done = co_await serve(remote, std::move(directory), invocation, out, background, &cache);
+  co_await cache.stop();
+  co_return done;
+}
+
 Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
   const std::string sync = invocation.text("--sync").value_or("fsync");
   if (sync != "fsync" && sync != "close") return Error(Code::invalid_argument, "--sync must be 'fsync' or 'close'");
   RETURN_IF_ERROR(attribute_options(invocation));
   ASSIGN_OR_RETURN(std::string directory, mount::prepare_mount_point(invocation.arguments[0]));
+  ASSIGN_OR_RETURN(const std::optional<CacheSettings> cache, cache_settings(invocation, directory, out));
+  // The key may have come from a pipe, which can be read only once.
+  cli::Invocation with_key = invocation;
+  if (cache) with_key.set("--key", cache->key.to_text());
   out.put("mountpoint", directory);
   mount::Background background;
   if (!invocation.has("--foreground")) {
@@ -174,10 +224,11 @@ Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
   mount::return_memory();
   mount::end_on_hangup();
   auto body = [&](Remote& remote, const cli::Invocation& given, cli::Output& to) {
-    return serve(remote, directory, given, to, background);
+    if (cache) return serve_with_cache(remote, directory, given, to, background, *cache);
+    return serve(remote, directory, given, to, background, nullptr);
   };
-  if (invocation.has("--retry")) return remote::without_connection(body)(invocation, out);
-  return remote::run_with_cluster(invocation, out, body, remote::Subject::files);
+  if (invocation.has("--retry")) return remote::without_connection(body)(with_key, out);
+  return remote::run_with_cluster(with_key, out, body, remote::Subject::files);
 }
 
 Status unmount_directory(const cli::Invocation& invocation, cli::Output& out) {
@@ -206,6 +257,8 @@ std::vector<cli::Command> mount_commands() {
        {"--uid", "NUMBER", "treat this user as the owner of all files"},
        {"--gid", "NUMBER", "treat this group as the group of all files"},
        {"--handles", "FILE", "keep file handles valid for an NFS server, with a table in this local file"},
+       {"--cache-dir", "DIR", "keep what was read in this local directory, also for the next mount (default: none)"},
+       {"--cache-size", "SIZE", "limit the files in that directory to this size (default: 10GiB)"},
        {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
        {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
        {"--foreground", "", "do not continue in the background; print log messages"}},

@@ -22,6 +22,8 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
   nlohmann::json all = nlohmann::json::array();
   TextTable table{"CLIENT", "MOUNT POINT", "PROGRAM",  "PROCESS",   "KEY",
                   "SINCE",  ">READ",       ">WRITTEN", ">BUFFERED", ">ERRORS"};
+  TextTable caches{"CLIENT", "MOUNT POINT", ">DISK CACHE", ">HITS", ">MISSES", ">FAILURES"};
+  bool has_caches = false;
   const MountActivities activities = co_await read_mount_activities(at);
   net::ListSessionsRequest request;
   do {
@@ -45,6 +47,11 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
         for (std::uint64_t bytes : {activity.total.bytes_read, activity.total.bytes_written, activity.buffered})
           row.push_back(human_size(bytes));
         row.push_back(std::to_string(activity.total.errors));
+        if (activity.cache_bytes) {
+          has_caches = true;
+          caches.row({row[0], row[1], human_size(*activity.cache_bytes), std::to_string(activity.total.cache_hits),
+                      std::to_string(activity.total.cache_misses), std::to_string(activity.total.cache_failures)});
+        }
       } else {
         row.insert(row.end(), 4, "-");
       }
@@ -52,7 +59,7 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
     }
     request.after = page.next;
   } while (request.after);
-  out.text(table.to_text());
+  out.text(table.to_text() + (has_caches ? "\n" + caches.to_text() : ""));
   out.put("mounts", all);
   co_return Status();
 }
@@ -64,7 +71,8 @@ cli::Command mounts_command() {
       "Monitoring", "mounts", "", "list the mounts of the cluster", remote::with_cluster(mounts), {},
       "An administration key shows the mounts of all access keys, any other key its own. A mount that does not\n"
       "respond any more disappears after 15 seconds, and its locks are released. Times are in UTC.\n"
-      "BUFFERED is written and not stored yet. ERRORS counts calls that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT.");
+      "BUFFERED is written and not stored yet. ERRORS counts calls that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT.\n"
+      "A second table shows the disk caches of mounts with --cache-dir. Their FAILURES do not affect programs.");
 }
 
 }  // namespace vnetfs
