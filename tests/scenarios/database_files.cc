@@ -1,12 +1,15 @@
 // A database in a mount overwrites and appends pages, and syncs them, so that edit records are folded and write logs
 // compacted all the time. Meanwhile others read the file, copy it and take snapshots of it, and nodes fail. No page is
 // ever older than its last sync, copies and snapshots never change, and in the end nothing is left over.
+// A second reader mounts again and again with a disk cache, whose disk is damaged, fills up, hangs and loses power.
 #include "base/join_or_cancel.h"
+#include "node/client/transfer/disk_cache.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/silent_client.h"
 #include "tests/scenarios/simulated_mount.h"
+#include "tests/sim/drive.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
@@ -53,7 +56,7 @@ struct Database {
   World& world;
   State synced, written;
   std::map<std::string, ByteVector> frozen;  // copies and files in snapshots, by path
-  std::uint64_t transactions = 0, reads = 0;
+  std::uint64_t transactions = 0, reads = 0, cache_hits = 0, cache_failures = 0;
   std::size_t running = 0;
   bool disturbed = false, stopping = false;
 };
@@ -137,6 +140,61 @@ Task<void> use_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Dat
   --db->running;
 }
 
+// Each mount begins with nothing in its memory, so it reads from the disk cache.
+Task<Status> read_in_new_mount(Env& env, ClusterPlan plan, node::AccessKeyText key, Database& db,
+                               node::DiskCache& cache) {
+  node::MountOptions options;
+  options.path = "/db";
+  options.files.disk_cache = &cache;
+  SimulatedMount mount(env, plan, key, std::move(options));
+  {
+    const auto file = co_await open_database(mount);
+    if (!file.ok()) db.check("opening the file", file.error());
+    if (file.ok()) (void)(co_await read_through_mount(env, mount, **file, db)).ok();
+  }
+  co_await mount.stop();
+  co_return co_await sleep_up_to(env, 100);
+}
+
+Task<void> read_with_caches(Env& env, ClusterPlan plan, std::vector<node::AccessKeyText> keys, Database* db) {
+  (void)(co_await env.disk().make_directories("/cache")).ok();
+  for (Status alive; alive.ok() && !db->stopping;) {
+    const node::AccessKeyText& key = keys[env.random().below(keys.size())];
+    node::DiskCache cache(env, "/cache", (2 + env.random().below(6)) * kMiB, key);
+    alive = co_await cache.start();
+    if (alive.is(Code::in_use)) db->world.violation(FailureKind::liveness, "the disk cache is still locked");
+    for (int mounts = 0; alive.ok() && mounts < 2; ++mounts)
+      alive = co_await read_in_new_mount(env, plan, key, *db, cache);
+    co_await cache.stop();
+    db->cache_hits += cache.counts().hits;
+    db->cache_failures += cache.counts().failures;
+  }
+}
+
+void harm_cache(Machine& machine, Dice& dice) {
+  Drive& drive = machine.drive();
+  drive.release();
+  drive.set_capacity(dice.one_in(4) ? dice.below(3 * kMiB) : DriveOptions().capacity);
+  drive.options().read_errors = drive.options().write_errors = dice.one_in(6) ? 0.2 : 0;
+  const auto listed = drive.files().list("/cache");
+  if (!listed.ok() || listed->empty()) return;
+  auto any_file = [&] { return "/cache/" + (*listed)[dice.below(listed->size())].name; };
+  const std::string file = any_file(), other = any_file();
+  const std::uint64_t harm = dice.below(8);
+  if (harm <= 1) drive.flip_bits(1 + dice.below(20));
+  if (harm == 2) (void)drive.files().remove(file).ok();
+  if (harm == 3 && file != other) (void)drive.files().rename(file, other).ok();
+  if (harm == 4) {
+    Content& content = (*drive.files().find(file))->content;
+    content.truncate(dice.below(content.size() + 1));
+  }
+  if (harm == 5) drive.hang();
+  if (harm == 6 && machine.running()) {
+    machine.power_cut();
+    machine.start();
+  }
+}
+
 // Returns the path of the copy.
 Task<Result<std::string>> freeze_database(Env& env, FullClient& client, bool snapshot) {
   const std::string name = "n" + std::to_string(env.random().next());
@@ -203,6 +261,8 @@ void database_files(Run& run) {
   world.add_machine("database").start(program(use_database, plan, key, &db, &run_transaction));
   world.add_machine("reader").start(program(use_database, plan, reader, &db, &read_through_mount));
   world.add_machine("backup").start(program(back_up_database, plan, key, &db, dice.one_in(2)));
+  Machine& cached = world.add_machine("cached");
+  cached.start(program(read_with_caches, plan, std::vector{key, *limited}, &db));
   world.run_for(seconds(10));
   FaultInjectorOptions faults;
   faults.machines = {"m1", "m2", "m3"};
@@ -210,14 +270,20 @@ void database_files(Run& run) {
   faults.disk_full = 0;
   db.disturbed = true;
   run.inject_faults(faults);
-  world.run_for(seconds(40));
+  for (int round = 0; round < 16; ++round) {
+    harm_cache(cached, dice);
+    world.run_for(milliseconds(2500));
+  }
+  cached.drive().release();
   run.stop_faults();
   world.run_for(seconds(15));
   db.stopping = true;
-  world.run_until([&db] { return db.running == 0; }, seconds(300));
-  if (!run.expect(db.running == 0, FailureKind::liveness, "a client does not end")) return;
+  world.run_until([&] { return db.running == 0 && !cached.running(); }, seconds(300));
+  if (!run.expect(db.running == 0 && !cached.running(), FailureKind::liveness, "a client does not end")) return;
   run.measure("transactions", db.transactions);
   run.measure("reads", db.reads);
+  run.measure("cache hits", db.cache_hits);
+  run.measure("cache failures", db.cache_failures);
   run.measure("copies", db.frozen.size());
   run.expect(db.transactions >= 50 && db.reads >= 5, FailureKind::liveness, "the database has made no progress");
   cut_power_and_restart(world, plan);
