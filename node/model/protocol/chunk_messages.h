@@ -15,19 +15,29 @@ struct RelayedTenant {
   VORTEX_FIELDS(name, created_ns, bytes_per_s)
 };
 
+// What the node that relays a chunk knows of its bytes. Unless that is nothing, the others need not hash them.
+enum class RelayedBytes : std::uint8_t {
+  unknown,
+  trusted,   // they come from a key that may read everything
+  verified,  // they match the id
+};
+constexpr RelayedBytes max_enum_value(RelayedBytes) { return RelayedBytes::verified; }
+
 // Stores a chunk; the payload is its stored form. The response is a sealed receipt for a
 // copy that becomes durable with SyncChunks. Members also store shards, with the id of the chunk; `exists` if the
 // node has one of this form with other bytes.
 struct PutChunkRequest {
   ChunkId id;
   std::uint16_t form = 0;
-  // The node may pass the chunk on to these with PutRelayedChunk, which they treat like the put of a limited key.
+  // The node may pass the chunk on to these with PutRelayedChunk.
   std::vector<NodeId> relay_to;
   std::optional<RelayedTenant> tenant;  // set by the node that relays; ignored in PutChunk
   bool relay_only = false;              // the node is no owner: it keeps no copy, and its own receipt is empty
   std::optional<Id> voucher;            // a gateway has computed the id (node/model/access/chunk_voucher.h)
   bool sync = false;                    // the receipt is for a durable copy; ignored in PutRelayedChunk
-  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only, voucher, sync)
+  // Like `tenant`.
+  RelayedBytes bytes = RelayedBytes::unknown;
+  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only, voucher, sync, bytes)
 };
 
 struct PutChunkResponse {

@@ -49,6 +49,12 @@ bool is_vouched_for(const net::PutChunkRequest& request, const net::PeerInfo& cl
 Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::RequestContext context,
                                                 net::PutChunkRequest request) {
   if (service.drains && service.drains()) co_return Error(Code::busy, "this node is being drained");
+  net::PutChunkResponse response;
+  if (request.bytes == net::RelayedBytes::trusted) {
+    CO_ASSIGN_OR_RETURN(response.receipt,
+                        co_await service.put(request.id, std::move(context.payload), request.form, response.existed));
+    co_return response;
+  }
   KeyIdentity client;
   if (request.tenant) {
     if (!service.admit_relayed) co_return Error(Code::busy, "this node is starting");
@@ -60,9 +66,9 @@ Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::Requ
   }
   CO_ASSIGN_OR_RETURN(const auto space, co_await service.tenant_space->reserve_copy(tenant_tag(client), request.id,
                                                                                     context.payload.size()));
-  net::PutChunkResponse response;
+  const bool verified = request.bytes == net::RelayedBytes::verified;
   CO_ASSIGN_OR_RETURN(response.receipt,
-                      co_await service.put_checked(request.id, std::move(context.payload), request.form));
+                      co_await service.put_checked(request.id, std::move(context.payload), request.form, verified));
   co_return response;
 }
 
@@ -86,9 +92,11 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   const Buffer stored = relays ? context.payload : Buffer();
   net::PutChunkResponse response;
   Receipt& receipt = response.receipt;
+  const bool trusted = reads_everything(*context.peer) && !request.voucher;
+  request.bytes = trusted ? net::RelayedBytes::trusted : net::RelayedBytes::unknown;
   if (request.relay_only) {
     if (!relays) co_return Error(Code::invalid_argument, "the chunk cannot be relayed");
-  } else if (reads_everything(*context.peer) && !request.voucher) {
+  } else if (trusted) {
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put(request.id, std::move(context.payload), request.form, response.existed));
   } else {
@@ -98,6 +106,7 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
     const bool vouched = is_vouched_for(request, *context.peer);
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put_checked(request.id, std::move(context.payload), request.form, vouched));
+    request.bytes = net::RelayedBytes::verified;
   }
   if (request.sync && !request.relay_only) {
     CO_ASSIGN_OR_RETURN(receipt, co_await service.sync_one(receipt));
