@@ -12,6 +12,7 @@ node::MountOptions options_to_mount(std::string root) {
   options.timeout = kActorTimeout;
   options.entries.lease_after = 1;
   options.files.lock_lease_after = 1;
+  options.files.upload_step = 16 * kKiB;
   return options;
 }
 

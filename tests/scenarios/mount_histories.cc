@@ -430,6 +430,7 @@ Task<void> run_history_mount(Env& env, ClusterPlan plan, node::AccessKeyText key
   options.timeout = seconds(5);
   options.entries.lease_after = static_cast<unsigned>(env.random().below(2));
   options.files.lock_lease_after = static_cast<unsigned>(env.random().below(3));
+  if (env.random().chance(0.5)) options.files.upload_step = 16 * kKiB;
   SimulatedMount mount(env, plan, key, options);
   MountedMachine here{env, mount, *histories, *machine};
   Status started = co_await mount.start(), alive;

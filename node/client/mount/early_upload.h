@@ -1,22 +1,25 @@
-// The changes of a file are stored in batches, one after the other, with six round trips in between. So that a slow
-// link does not idle meanwhile, this uploads the chunks of the next batch before its turn.
+// The changes of a file are committed in batches, one after the other. This uploads the chunks of a batch before its
+// turn: while the program is still writing it, and while the previous batch is being committed.
 #pragma once
 
+#include "node/client/mount/written_range.h"
 #include "node/client/transfer/storer.h"
 
 namespace vnetfs::node {
 
 class EarlyUpload {
  public:
-  // Uploads the bytes for this offset of a file, by a task in `group`.
-  EarlyUpload(Env& env, TaskGroup& group, MetadataClient& files, ChunkHolders& holders, std::string path,
-              std::uint64_t offset, Buffer bytes);
+  // Uploads the single range of the changes, as far as bytes() allows, by a task in `group`. `path`: of the file.
+  EarlyUpload(Env& env, TaskGroup& group, MetadataClient& files, ChunkHolders& holders, Task<Result<std::string>> path,
+              const WriteBuffer& changes);
   // Has the upload aborted, unless the file may need it.
   ~EarlyUpload();
   EarlyUpload(const EarlyUpload&) = delete;
   EarlyUpload& operator=(const EarlyUpload&) = delete;
 
-  // Waits for the upload, and writes it into the file. Nothing if the upload has failed.
+  WrittenRange& bytes() const;
+  // Waits for the upload of bytes() that are finished, and writes them into the file. Nothing if the upload could not
+  // be opened, or had failed before the call: another one may succeed now.
   Task<std::optional<Result<Inode>>> commit(std::string path, StoreOptions options);
 
  private:

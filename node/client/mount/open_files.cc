@@ -277,7 +277,7 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
   const FileRange written{place.append ? end : place.offset, bytes.size()};
   file.fresh.write(written.offset, bytes);
   if (file.fresh.bytes() > had) file.fresh_reservation.push_back(std::move(reservation));
-  write_back_.note_change(use.inode());
+  write_back_.note_change(use.inode(), written.offset);
   reads_.note_written(use.inode(), written, place.thread);
   write_back_.store_if_many(use.inode());
 }

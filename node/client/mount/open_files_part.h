@@ -14,6 +14,8 @@ struct OpenFilesOptions {
   std::size_t write_bytes = 96 * kMiB;
   // A file with more changes is stored although it is still being written.
   std::size_t store_from = 32 * kMiB;
+  // Consecutive bytes are uploaded in steps of this size, before they are stored.
+  std::size_t upload_step = kChunkSizeDefault;
   // A file that is open for this long is pinned, before its departures could expire.
   Duration pin_after = seconds(2);
   // The locks of a file are leased with this request for one in quick succession. 0: never.

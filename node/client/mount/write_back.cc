@@ -115,28 +115,15 @@ StoreOptions options_for_batch(MountClient& client, const OpenFile& file) {
   options.change.is_retry = file.write_back.batch()->is_retry;
   options.change.in_place = true;
   options.attributes.modified = file.written;
+  options.send.relays = true;
   return options;
 }
 
-// Reads the bytes of a single range, which saves the copy that an edit has. The changes must outlive it, and not
-// change.
-class WrittenRange final : public ByteSource {
- public:
-  explicit WrittenRange(const WriteBuffer& changes) : changes_(changes), next_(offset()) {}
-  std::uint64_t offset() const { return changes_.pieces().begin()->first; }
-  Task<Result<Piece>> read(MutableBytes into) override {
-    // The file was removed meanwhile, and its changes were discarded.
-    if (changes_.empty()) co_return Error(Code::stale, "the file was moved or removed");
-    Piece piece{.bytes = std::min<std::uint64_t>(into.size(), changes_.end() - next_)};
-    changes_.apply(next_, into.first(piece.bytes));
-    next_ += piece.bytes;
-    co_return piece;
-  }
-
- private:
-  const WriteBuffer& changes_;
-  std::uint64_t next_;
-};
+Task<Result<std::string>> path_for_upload(InodeTable& table, MountClient& client, MountedInode& inode) {
+  if (!inode.file->handle.empty()) co_return inode.file->handle;
+  const InodePin stays(table, inode);
+  co_return co_await client.path_of(inode);
+}
 
 }  // namespace
 
@@ -152,11 +139,14 @@ void WriteBack::mark_dirty(MountedInode& inode) {
   if (buffered && files_.leases().has_lease(file)) file.lease.covered = file.write_back.changes();
 }
 
-void WriteBack::note_change(MountedInode& inode) {
+void WriteBack::note_change(MountedInode& inode, std::uint64_t from) {
   OpenFile& file = *inode.file;
   file.written = env_.clock().wall_now().time_since_epoch().count();
   file.lease.used = env_.now();
-  early_.erase(&inode);
+  if (const auto early = early_.find(&inode); early != early_.end() && early->second) {
+    const WrittenRange& sent = early->second->bytes();
+    if (sent.finished() || from < sent.end() || !is_one_range(file.fresh)) early->second.reset();
+  }
   if (file.attributes) file.attributes->modified.reset();
   mark_dirty(inode);
 }
@@ -192,36 +182,53 @@ void WriteBack::begin_storing(MountedInode& inode) {
 
 void WriteBack::store_if_many(MountedInode& inode) {
   const std::size_t bytes = inode.file->fresh.bytes();
+  const bool single_stream = bytes >= kBufferedForLinkMin && holders_.single_stream(net::Direction::send);
+  if (bytes >= options_.upload_step && !single_stream) {
+    const std::uint64_t end = inode.file->fresh.end();
+    if (EarlyUpload* early = upload_early(inode)) early->bytes().extend(end - end % options_.upload_step);
+  }
   // Two batches must fit the buffer, so that they can overlap.
-  const bool fills_half = bytes >= kBufferedForLinkMin && holders_.single_stream(net::Direction::send) &&
-                          bytes >= buffered_max(client_.files().link()) / 2;
+  const bool fills_half = single_stream && bytes >= buffered_max(client_.files().link()) / 2;
   if (bytes < options_.store_from && !fills_half) return;
-  if (bytes >= kGrownBatchBytes) upload_early(inode);
+  if (bytes >= kGrownBatchBytes) complete_next_batch(inode);
   begin_storing(inode);
 }
 
-void WriteBack::upload_early(MountedInode& inode) {
+EarlyUpload* WriteBack::upload_early(MountedInode& inode) {
+  if (const auto begun = early_.find(&inode); begun != early_.end()) return begun->second.get();
   const OpenFile& file = *inode.file;
-  const bool storing = !file.write_back.idle() && file.write_back.batch() && !file.write_back.batch()->is_retry;
-  if (!storing || file.fresh.bytes() < kCodedBytesMin || early_.contains(&inode) || file.handle.empty()) return;
+  const bool in_trouble = file.write_back.batch() && file.write_back.batch()->is_retry;
+  if (in_trouble || group_.cancelled() || !is_one_range(file.fresh)) return nullptr;
+  auto early = std::make_unique<EarlyUpload>(env_, group_, client_.files(), holders_,
+                                             path_for_upload(table_, client_, inode), file.fresh);
+  return early_.emplace(&inode, std::move(early)).first->second.get();
+}
+
+void WriteBack::complete_next_batch(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  if (file.write_back.idle() || !file.write_back.batch() || file.fresh.bytes() < kCodedBytesMin) return;
   // A hold needs a pause between two batches.
-  if (holds_waiting_ > 0 || !holders_.single_stream(net::Direction::send) || !is_one_range(file.fresh)) return;
-  const WriteBuffer::Pieces& pieces = file.fresh.pieces();
-  early_[&inode] = std::make_unique<EarlyUpload>(env_, group_, client_.files(), holders_, file.handle,
-                                                 pieces.begin()->first, join(pieces.begin(), pieces.end()));
+  if (holds_waiting_ > 0 || !holders_.single_stream(net::Direction::send)) return;
+  if (EarlyUpload* early = upload_early(inode)) early->bytes().finish(file.fresh);
+}
+
+bool WriteBack::has_next_batch(const MountedInode& inode) const {
+  const auto early = early_.find(&inode);
+  return early != early_.end() && early->second && early->second->bytes().finished();
 }
 
 Task<void> WriteBack::store_changes(MountedInode& inode) {
   FileUse use(files_, inode);
   OpenFile& file = *use;
+  std::unique_ptr<EarlyUpload> early;
   if (!file.write_back.batch()) {
     file.sending = std::exchange(file.fresh, WriteBuffer());
     file.sending_reservation = std::exchange(file.fresh_reservation, std::vector<Permit>());
     file.sending_appends = std::exchange(file.fresh_appends, false);
     file.write_back.make_batch(env_.random());
+    if (auto begun = early_.extract(&inode); begun) early = std::move(begun.mapped());
+    if (early) early->bytes().finish(file.sending);
   }
-  std::unique_ptr<EarlyUpload> early;
-  if (auto begun = early_.extract(&inode); begun) early = std::move(begun.mapped());
   Status stored;
   if (!change_entry(inode)) {
     // It gets its lease with the entry.
@@ -261,7 +268,7 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
   file.write_back.end();
   file.changed.notify_all();
   if (!stored.ok()) early_.erase(&inode);
-  if (stored.ok() && (file.fresh.bytes() >= options_.store_from || early_.contains(&inode))) begin_storing(inode);
+  if (stored.ok() && (file.fresh.bytes() >= options_.store_from || has_next_batch(inode))) begin_storing(inode);
 }
 
 void WriteBack::end_sending(OpenFile& file) {
@@ -362,7 +369,8 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::un
   // A first attempt only: this checks the conditions before it finds out that the change was executed.
   if (!stored && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
       is_one_range(file.sending)) {
-    WrittenRange bytes(file.sending);
+    WrittenRange bytes(env_.loop(), file.sending);
+    bytes.finish(file.sending);
     options.change.lease = FileLeases::for_request(file, !file.attributes);
     stored = co_await storer.write(path, bytes.offset(), bytes, options);
   } else if (!stored) {
@@ -455,7 +463,7 @@ Task<Status> WriteBack::store(MountedInode& inode) {
 
 Task<Status> WriteBack::store_up_to(MountedInode& inode, std::uint64_t wanted) {
   FileUse use(files_, inode);
-  upload_early(inode);
+  complete_next_batch(inode);
   const std::uint64_t failures = use->write_back.failures();
   while (use->write_back.stored() < wanted) {
     if (use->write_back.failures() != failures) co_return use->write_back.failure();
@@ -470,7 +478,7 @@ Task<Status> WriteBack::store_up_to(MountedInode& inode, std::uint64_t wanted) {
 }
 
 bool WriteBack::exceeds_link(const MountedInode& written) const {
-  if (early_.contains(&written)) return true;
+  if (has_next_batch(written)) return true;
   const std::size_t window = buffered_max(client_.files().link());
   if (files_.buffered() < window) return false;
   std::size_t bytes = 0;
@@ -486,12 +494,12 @@ Task<Status> WriteBack::await_link(MountedInode& inode) {
       return !one->file->write_back.failing() && one->file->write_back.stored() < one->file->write_back.changes();
     });
     if (sound == changed_.end()) break;
-    if (env_.now() < grows_until && !early_.contains(&inode) && inode.file->fresh.bytes() < kGrownBatchBytes &&
+    if (env_.now() < grows_until && !has_next_batch(inode) && inode.file->fresh.bytes() < kGrownBatchBytes &&
         holders_.distant()) {
       CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBufferCheckedEvery));
       continue;
     }
-    MountedInode& awaited = early_.contains(&inode) ? inode : **sound;
+    MountedInode& awaited = has_next_batch(inode) ? inode : **sound;
     stored = co_await store_up_to(awaited, awaited.file->write_back.stored() + 1);
     if (stored.is(Code::cancelled)) co_return stored;
   }

@@ -27,16 +27,17 @@ class WriteBack : OpenFilesPart {
   Task<Status> store_all();
   void discard_all();
   void mark_dirty(MountedInode& inode);
-  void note_change(MountedInode& inode);
+  // The content has changed, but not before this offset.
+  void note_change(MountedInode& inode, std::uint64_t from = 0);
   void begin_storing(MountedInode& inode);
   // Does so although programs count on them.
   void give_up(MountedInode& inode, const Error& why);
   Task<void> store_old_changes();
   // Begins to store the changes of files that have had some since this time.
   void store_changed(Instant before);
-  // Begins to store or to upload the changes of a file if they fill a batch.
+  // Uploads the full chunks of a file, and begins to store its changes if they fill a batch.
   void store_if_many(MountedInode& inode);
-  // Whether a write must wait for the link: the next batch of the file is being uploaded already, or more changes are
+  // Whether a write must wait for the link: the next batch of the file is complete already, or more changes are
   // buffered than the link carries while a recall of their leases waits.
   bool exceeds_link(const MountedInode& written) const;
   // Stores changes until that ends, or storing fails. Fails only with `cancelled`.
@@ -45,7 +46,11 @@ class WriteBack : OpenFilesPart {
  private:
   // Returns when so many changes are stored.
   Task<Status> store_up_to(MountedInode& inode, std::uint64_t wanted);
-  void upload_early(MountedInode& inode);
+  // Returns the upload of the file's next batch, which it begins if possible. Otherwise null.
+  EarlyUpload* upload_early(MountedInode& inode);
+  // On a single stream, ends the next batch and uploads all of it, so that the link does not idle during the commit.
+  void complete_next_batch(MountedInode& inode);
+  bool has_next_batch(const MountedInode& inode) const;
   Task<void> store_changes(MountedInode& inode);
   static void end_sending(OpenFile& file);
   // Forgets the changes.
@@ -64,7 +69,7 @@ class WriteBack : OpenFilesPart {
   static void end_attributes(OpenFile& file);
 
   std::list<MountedInode*> changed_;  // with changes that are not stored
-  // Of all bytes that wait behind a batch which is being stored. A further change of the content ends it.
+  // Of the changes that are in no batch yet. Null after one was given up, so that no batch is sent more than twice.
   std::map<const MountedInode*, std::unique_ptr<EarlyUpload>> early_;
   std::size_t holds_waiting_ = 0;
   std::uint64_t losses_ = 0;

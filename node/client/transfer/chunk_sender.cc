@@ -209,8 +209,8 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
 }
 
 Task<Status> ChunkSender::relay(PendingChunk& pending) {
-  if (!holders_.slow(net::Direction::send) || !holders_.own.id.is_zero() || pending.stored.size() < options_.probe_from)
-    co_return Status();
+  const bool wanted = options_.relays || holders_.slow(net::Direction::send);
+  if (!wanted || !holders_.own.id.is_zero() || pending.stored.size() < options_.probe_from) co_return Status();
   auto owners = holders_.targets(options_.storage_class, pending.chunk, options_.copies);
   owners.resize(std::min(owners.size(), options_.copies));
   std::erase_if(owners, std::bind_front(&ChunkHolders::dead, &holders_));

@@ -34,6 +34,7 @@ struct SendOptions {
   // which takes no longer than asking.
   std::size_t probe_from = 64 * kKiB;
   bool sync_each = false;  // holders sync each copy when they get it, instead of once for a batch
+  bool relays = false;     // a chunk is sent to one owner, which passes it on, even if the link is fast
 
   SendOptions() {}
   // These options, with the code and the numbers of copies of an upload.
@@ -79,7 +80,7 @@ class ChunkSender {
   struct Race;
   // Sends the chunk to one node, which passes it on to the owners.
   Task<Status> stage_through(NodeId entry, PendingChunk& pending, std::vector<NodeId> owners);
-  // Does that if the link is slow. Fails only when cancelled.
+  // Does that if the options say so, or the link is slow. Fails only when cancelled.
   Task<Status> relay(PendingChunk& pending);
   Task<Status> stage_copies(PendingChunk& pending);
   // Stages copies of the coded chunks that lack a durable shard. Returns whether there were any.

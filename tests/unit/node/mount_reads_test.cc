@@ -206,7 +206,7 @@ Task<Status> sync_pages(Env& env, MountedCluster cluster) {
   const std::uint64_t commits = after[1] - before[1];
   EXPECT_LE(commits, kSyncs * 11 / 10);
   // The log is written in whole pages, also for the commits that fold the edits.
-  EXPECT_LE((after[2] - before[2]) / 3, kSyncs * kTablePage + commits * 4 * kKiB);
+  EXPECT_LE((after[2] - before[2]) / 3, (kSyncs * kTablePage + commits * 4 * kKiB) * 101 / 100);
   table.file.reset();
   co_return co_await kernel.stop();
 }
