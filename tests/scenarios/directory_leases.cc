@@ -43,8 +43,10 @@ struct Bursts {
   bool stopping = false;
 };
 
-// Some are too large for an entry.
-ByteVector burst_content(std::uint16_t file) { return cell_bytes(file % 16 == 0 ? 70'000 : 50, file, 1); }
+// Some are stored with their entries as a chunk, and a few are too large for the buffer.
+ByteVector burst_content(std::uint16_t file) {
+  return cell_bytes(file % 32 == 0 ? 1'100'000 : file % 4 == 0 ? 70'000 : 50, file, 1);
+}
 
 // Operations on the directory with this number. It is in the root, or in a directory that it shares with the next one.
 class Burst {

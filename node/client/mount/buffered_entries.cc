@@ -42,11 +42,13 @@ std::size_t bytes_of(const Attributes& attributes, const ByteVector& content) {
 }
 
 BufferedEntries::BufferedEntries(Env& env, InodeTable& table, MountClient& client, ClientSession& session,
-                                 HeldLeases& held, DirectoryCache& directories, BufferOptions options)
+                                 HeldLeases& held, DirectoryCache& directories, ChunkHolders& holders,
+                                 BufferOptions options)
     : env_(env),
       table_(table),
       client_(client),
       held_(held),
+      holders_(holders),
       options_(options),
       leases_(env, table, client, session, held, directories, options_,
               [this](MountedInode& directory) { make_all_due(directory); }),
@@ -154,7 +156,11 @@ void BufferedEntries::note_change(MountedInode& directory, FileTime now) {
 bool BufferedEntries::may_change(const MountedInode& inode, std::uint64_t size) const {
   if (!inode.buffered || inode.buffered->sent) return false;
   const MountedInode& directory = *inode.buffered->directory;
-  const bool fits = size == 0 || (size <= directory.lease->defaults.inline_max && bytes_ < buffered_bytes_max(client_));
+  const net::NewEntryDefaults& defaults = directory.lease->defaults;
+  const std::size_t bytes_max = buffered_bytes_max(client_);
+  const std::size_t size_max =
+      std::max<std::size_t>(defaults.inline_max, std::min<std::size_t>(defaults.chunk_max, bytes_max));
+  const bool fits = size == 0 || (size <= size_max && bytes_ < bytes_max);
   return fits && leases_.is_open(directory) && !is_stuck();
 }
 

@@ -7,15 +7,18 @@
 #pragma once
 
 #include "node/client/mount/directory_leases.h"
+#include "node/model/protocol/chunk_holders.h"
 #include "node/model/schema/new_entry.h"
 
 namespace vnetfs::node {
+
+class EntryChunks;
 
 class BufferedEntries {
  public:
   // The arguments must outlive it.
   BufferedEntries(Env& env, InodeTable& table, MountClient& client, ClientSession& session, HeldLeases& held,
-                  DirectoryCache& directories, BufferOptions options);
+                  DirectoryCache& directories, ChunkHolders& holders, BufferOptions options);
   // Told that an open file was stored with a lease, as in FileLeases::adopt().
   std::function<void(MountedInode& file, Instant confirmed)> on_leased;
   // Stores all entries, and returns the error if any are lost. The leases end with the session.
@@ -88,8 +91,8 @@ class BufferedEntries {
   Task<Status> await_all(std::map<std::uint64_t, EntryPtr> entries);
   void begin_storing(MountedInode& directory);
   Task<void> store_entries(MountedInode& directory);
-  op::ChangeEntries take_batch(MountedInode& directory, std::vector<EntryPtr>& batch);
-  Task<Result<AddedEntries>> send(MountedInode& directory, op::ChangeEntries request);
+  op::ChangeEntries take_batch(MountedInode& directory, std::vector<EntryPtr>& batch, EntryChunks& chunks);
+  Task<Result<AddedEntries>> send(MountedInode& directory, op::ChangeEntries& request, EntryChunks& chunks);
   // `confirmed`: when the request was sent; not set if the lease is to end.
   void note_stored(MountedInode& inode, AddedEntry added, Instant confirmed);
   void note_loss(MountedInode& directory, std::uint64_t count, const Error& why);
@@ -100,6 +103,7 @@ class BufferedEntries {
   InodeTable& table_;
   MountClient& client_;
   HeldLeases& held_;
+  ChunkHolders& holders_;
   const BufferOptions options_;
   DirectoryLeases leases_;
   std::map<std::uint64_t, EntryPtr> entries_, waiting_;  // by number: all, and those that are not due

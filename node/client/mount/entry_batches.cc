@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/yield.h"
 #include "node/client/mount/buffered_entries.h"
+#include "node/client/mount/entry_chunks.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/keys.h"
@@ -19,6 +20,8 @@ constexpr std::size_t kEntryBatchBytes = 640 * kKiB;
 constexpr Duration kEntriesAgain = milliseconds(200), kEntriesAgainIfFull = seconds(1);
 // What a member may add for a removed file, besides its inode: its path in the trash, twice.
 constexpr std::size_t kRemovalBytes = kPathMax + 1 * kKiB;
+// What a chunk may add to the request or to the batch: its receipts, or its record and a reference.
+constexpr std::size_t kEntryChunkBytes = 4 * kKiB;
 
 void note_failure(DirectoryLease& lease, const Error& error) {
   ++lease.failures;
@@ -38,6 +41,18 @@ bool add_names(std::set<std::string_view>& changed, const BufferedEntry& entry) 
   changed.insert(entry.change->name);
   if (!entry.change->to.empty()) changed.insert(entry.change->to);
   return true;
+}
+
+// The content of the buffered file has become this chunk, which gives it another ETag.
+void note_chunk(MountedInode& inode, const EntryChunk& chunk) {
+  Inode& stored = inode.buffered->inode;
+  const chunker::Etag before = stored.etag;
+  set_content(stored, chunk);
+  if (inode.cached == before) inode.cached = stored.etag;
+  if (!inode.file || inode.file->inode.etag != before) return;
+  set_content(inode.file->inode, chunk);
+  inode.file->content.reset();
+  ++inode.file->states;
 }
 
 }  // namespace
@@ -197,7 +212,8 @@ void BufferedEntries::begin_storing(MountedInode& directory) {
   group_.spawn(store_entries(directory));
 }
 
-op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<EntryPtr>& batch) {
+op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<EntryPtr>& batch,
+                                              EntryChunks& chunks) {
   DirectoryLease& lease = *directory.lease;
   op::ChangeEntries request;
   std::size_t bytes = 0;
@@ -220,9 +236,13 @@ op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vect
                    .device = buffered.inode.device.value_or(0),
                    .leased = buffered.leased,
                    .replaces = buffered.replaces};
-    entry.content.swap(buffered.content);
-    bytes += encode(request.entries.emplace_back(entry)).size() + (inode.directory() ? kPathMax : 0);
-    entry.content.swap(buffered.content);
+    if (inode.type == FileType::regular && buffered.content.size() > lease.defaults.inline_max) {
+      chunks.add(request.entries.size(), buffered.content);
+      bytes += kEntryChunkBytes;
+    } else {
+      entry.content = buffered.content;
+    }
+    bytes += encode(request.entries.emplace_back(std::move(entry))).size() + (inode.directory() ? kPathMax : 0);
     if (!inode.directory()) continue;
     inode.lease->stored_modified = entry.attributes.modified;
     inode.lease->confirmed = env_.now();
@@ -237,12 +257,19 @@ op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vect
 
 // Repeats the request until the cluster has executed or refused it. A lack of space is not final: programs have closed
 // these files, and cannot be told.
-Task<Result<AddedEntries>> BufferedEntries::send(MountedInode& directory, op::ChangeEntries request) {
+Task<Result<AddedEntries>> BufferedEntries::send(MountedInode& directory, op::ChangeEntries& request,
+                                                 EntryChunks& chunks) {
   Change change = client_.names().change(client_.timeout());
-  while (true) {
-    auto added = co_await client_.change_entries(directory, request, change);
+  for (bool first = true;; first = false) {
+    const Status sent = co_await chunks.send(request);
+    Result<AddedEntries> added = Code::internal;
+    if (sent.ok()) added = co_await client_.change_entries(directory, request, change);
+    if (!sent.ok()) added = sent.error();
     if (added.ok() && added->entries.size() != request.entries.size()) co_return Code::bad_message;
     if (added.ok() || added.is(Code::stale)) co_return added;
+    chunks.note_failure(added.error());
+    // The terms that were remembered have changed.
+    if (first && added.is(Code::forgotten)) continue;
     const bool full = lacks_space(added.error());
     if (!full && !may_succeed(added.error())) co_return added;
     env_.log().warn("mount", "cannot store changes of a directory yet", Field("directory", directory.id),
@@ -261,9 +288,10 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
   while (!lease.due.empty()) {
     std::vector<EntryPtr> batch;
-    op::ChangeEntries request = take_batch(directory, batch);
+    EntryChunks chunks(env_, client_, holders_, directory);
+    op::ChangeEntries request = take_batch(directory, batch, chunks);
     const Instant sent = env_.now();
-    auto added = co_await send(directory, std::move(request));
+    auto added = co_await send(directory, request, chunks);
     if (group_.cancelled()) co_return;
     const bool go_on = added.ok() && added->go_on;
     if (go_on && !lease.ended) lease.confirmed = sent;
@@ -279,6 +307,7 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
       if (needless || (added.ok() && entry->change)) {
         remove(entry, Status());
       } else if (stored != nullptr && !stored->id.is_zero()) {
+        if (const auto& chunk = request.entries[index - 1].chunk) note_chunk(*entry->created, *chunk);
         note_stored(*entry->created, std::move(*stored), go_on ? sent : Instant());
       } else {
         give_up(entry, why);

@@ -35,7 +35,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
                 files_.lock_leases().recalled(id);
                 entries_.leases().recalled(id);
               }),
-      entries_(env, table_, client_, session, leases_, directories_, options_.entries),
+      entries_(env, table_, client_, session, leases_, directories_, holders, options_.entries),
       files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
   client_.store_buffered = [this](MountedInode& inode) { return entries_.store(inode); };
   client_.release_name = std::bind_front(&BufferedEntries::release_name, &entries_);

@@ -28,8 +28,14 @@ bool may_help_to_record(const Error& refusal) {
          refusal.is(Code::unsupported);
 }
 
-// Adds the lowest salt with which the record of the chunk belongs to the partition of the file's entry. `hash`: of the
-// content, if it is known.
+Result<ByteVector> content_of(const chunker::StoredChunk& chunk) {
+  const chunker::FileExtent whole{.extent = chunker::Extent::of(chunk)};
+  ASSIGN_OR_RETURN(const Buffer plain, chunker::unpack(whole, chunk.stored, chunker::AlreadyVerified::checksums));
+  return to_vector(plain.view());
+}
+
+}  // namespace
+
 chunker::StoredChunk pack_in_place(chunker::ChunkBuffer plain, const std::optional<Id>& hash,
                                    const OpenedUpload& upload) {
   const FilePolicy& policy = upload.policy;
@@ -42,14 +48,6 @@ chunker::StoredChunk pack_in_place(chunker::ChunkBuffer plain, const std::option
     chunk.id = chunker::salted(anywhere, salt);
   return chunk;
 }
-
-Result<ByteVector> content_of(const chunker::StoredChunk& chunk) {
-  const chunker::FileExtent whole{.extent = chunker::Extent::of(chunk)};
-  ASSIGN_OR_RETURN(const Buffer plain, chunker::unpack(whole, chunk.stored, chunker::AlreadyVerified::checksums));
-  return to_vector(plain.view());
-}
-
-}  // namespace
 
 Task<Result<std::optional<Inode>>> DirectUpload::store(std::string path, StreamPrefix& prefix, ByteSource& source) {
   const std::uint64_t size = prefix.ended ? prefix.bytes.size() : options_.expected_bytes;

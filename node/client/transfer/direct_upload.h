@@ -8,6 +8,11 @@
 
 namespace vnetfs::node {
 
+// Adds the lowest salt with which the record of the chunk belongs to the partition of the file's entry. `hash`: of the
+// content, if it is known.
+chunker::StoredChunk pack_in_place(chunker::ChunkBuffer plain, const std::optional<Id>& hash,
+                                   const OpenedUpload& upload);
+
 class DirectUpload {
  public:
   // The arguments must outlive it.

@@ -127,7 +127,8 @@ struct ChangeEntries {
   std::vector<NewEntry> entries;    // with different names
   FileTime modified = 0;            // of the directory; 0: it stays
   std::vector<NameChange> changes;  // before the entries; no name is in two of them
-  VORTEX_FIELDS(session, hold, entries, modified, changes, kExtensions)
+  DirectTerms terms;                // of the entries with a chunk; `forgotten` as in CommitRequest
+  VORTEX_FIELDS(session, hold, entries, modified, changes, kExtensions, terms)
 };
 // Makes the references of a file ask for what its directory's policy says. The inode does not change.
 struct ApplyPolicy {

@@ -84,7 +84,8 @@ struct NewEntryDefaults {
   std::uint32_t inline_max = 0;    // bytes of a file
   std::uint32_t uid = 0, gid = 0;  // of the access key; they take the place of 0
   std::uint64_t salt = 0;          // for the ids (node/model/schema/new_entry.h)
-  VORTEX_FIELDS(inline_max, uid, gid, salt)
+  std::uint32_t chunk_max = 0;     // bytes of a file that is stored with its entry as one chunk
+  VORTEX_FIELDS(inline_max, uid, gid, salt, chunk_max)
 };
 
 // Grants the lease, and returns a page of the names. Requires permission to read and write the directory. `in_use` if

@@ -30,9 +30,10 @@ struct DirectPlace {
   VORTEX_FIELDS(terms, partitions, partition, part)
 };
 
-// An upload has a record, unless it is direct. The directories above an object need not exist then.
-enum class UploadKind : std::uint8_t { recorded, direct_file, direct_object };
-constexpr UploadKind max_enum_value(UploadKind) { return UploadKind::direct_object; }
+// An upload has a record, unless it is direct. The directories above an object need not exist then. For the
+// buffered entries of a directory, the path is that of the directory and a slash.
+enum class UploadKind : std::uint8_t { recorded, direct_file, direct_object, direct_entries };
+constexpr UploadKind max_enum_value(UploadKind) { return UploadKind::direct_entries; }
 
 struct OpenedUpload {
   UploadKey upload;

@@ -4,8 +4,19 @@
 #include <string>
 
 #include "node/model/schema/inode.h"
+#include "node/model/schema/policy.h"
+#include "node/model/schema/receipt.h"
 
 namespace vnetfs::node {
+
+// The content of a file that is too large for its entry: one chunk, sent like that of a direct upload.
+struct EntryChunk {
+  chunker::Manifest manifest;
+  std::vector<Receipt> receipts;
+  VORTEX_FIELDS(manifest, receipts)
+};
+// The size up to which a client should buffer such files. 0 if the policy cuts by content.
+std::uint32_t entry_chunk_max(const FilePolicy& policy);
 
 struct NewEntry {
   std::string name;
@@ -16,7 +27,9 @@ struct NewEntry {
   std::uint64_t device = 0;    // of a device file
   bool leased = false;         // a file that is still being written gets a write lease like that of its directory
   std::uint64_t replaces = 0;  // the version of the file that has the name; 0: it is free
-  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased, replaces)
+  // In place of `content`.
+  std::optional<EntryChunk> chunk;
+  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased, replaces, chunk)
 };
 
 // Removes a stored file or symbolic link whose inode is in its entry, or renames such a file within its directory.
@@ -37,7 +50,9 @@ Status validate(const NewEntry& entry);
 inline constexpr std::size_t kInodeNumberAt = 8;
 Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn);
 
-// Without id and version.
+// Without id, version and uploads.
 Inode inode_of(const NewEntry& entry);
+// Makes the chunk the content of the file.
+void set_content(Inode& file, const EntryChunk& chunk);
 
 }  // namespace vnetfs::node

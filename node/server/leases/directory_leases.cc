@@ -13,6 +13,7 @@
 #include "node/server/leases/leased_directory.h"
 #include "node/server/leases/write_lease_service.h"
 #include "node/server/namespace/change_rules.h"
+#include "node/server/service/direct_commit.h"
 
 namespace vnetfs::node {
 
@@ -64,6 +65,21 @@ Status check_batch(op::ChangeEntries& batch, FileTime now) {
   return Status();
 }
 
+// Commits the entries together with the records of their chunks.
+Task<Result<LeasedDirectory::Added>> add_with_chunks(FileService& files, LeasedDirectory& directory,
+                                                     LeasedDirectory::Addition& addition, DirectTerms terms,
+                                                     Instant deadline) {
+  DirectCommit chunks(files, addition.directory.caller, terms);
+  for (NewEntry& entry : addition.entries)
+    if (entry.chunk) CO_RETURN_IF_ERROR(chunks.add(entry.chunk->manifest, std::move(entry.chunk->receipts)));
+  CO_RETURN_IF_ERROR(co_await chunks.begin(deadline));
+  addition.chunks = &chunks;
+  auto added = co_await directory.add(addition);
+  addition.chunks = nullptr;
+  if (!added.ok()) co_await chunks.fail(added.error(), deadline);
+  co_return added;
+}
+
 // Forgets leases that have ended through other members, until it finds one that may not have.
 Task<bool> has_leases_left(dht::Records& records, std::deque<net::LeasedFile>& leases, Duration timeout) {
   while (!leases.empty()) {
@@ -82,6 +98,8 @@ Task<Result<net::NewEntryDefaults>> WriteLeaseService::defaults_for(const Caller
   if (!has_space_()) co_return not_leased("space is scarce");
   net::NewEntryDefaults defaults;
   CO_ASSIGN_OR_RETURN(defaults.inline_max, co_await files_->inline_limits().max(directory, std::string(), timeout));
+  CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(files_->names().tree(), directory, timeout));
+  defaults.chunk_max = entry_chunk_max(policy);
   defaults.uid = caller.uid;
   defaults.gid = caller.gid;
   defaults.salt = key_tag(caller.key);
@@ -175,7 +193,8 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   if (!addition.changes.empty() || std::ranges::any_of(addition.entries, std::identity(), &NewEntry::replaces)) {
     CO_ASSIGN_OR_RETURN(directory.versioned, co_await has_versions(names.tree(), at, left()));
   }
-  CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
+  CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added,
+                      co_await add_with_chunks(*files_, directory, addition, request.terms, deadline));
   AddedEntries response{.go_on = added.held && !added.recalled && !added.limited && has_space_(), .lost = added.lost};
   // The metadata may have too few replicas for contents by now, or a directory above a lower limit.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {

@@ -12,6 +12,7 @@
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
+#include "node/server/service/direct_commit.h"
 
 namespace vnetfs::node {
 
@@ -161,27 +162,28 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::executed_before(const Ad
   co_return Outcome::executed_before;
 }
 
-LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const LoadedHeader& parent,
-                                                  const NewEntry& entry, std::uint64_t salt,
-                                                  const std::optional<ObjectLock>& lock) {
+Task<Result<LeasedDirectory::Made>> LeasedDirectory::plan_entry(NamespacePlan& plan, const LoadedHeader& parent,
+                                                                const NewEntry& entry, const Addition& addition,
+                                                                const std::optional<ObjectLock>& lock) {
   const EntryLocation location = location_in(id_, entry.name);
   Inode inode = node::inode_of(entry);
   if (entry.type == FileType::regular) inode.lock = lock;
   Made made;
-  made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, salt, tree_.env().random().id()));
+  made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, addition.salt, tree_.env().random().id()));
   made.version = inode.version = tree_.first_version();
   const ChangeTarget& by = *plan.targets().front();
   if (entry.type != FileType::directory) {
     if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
+    if (entry.chunk) CO_RETURN_IF_ERROR(co_await addition.chunks->plan(tx_, plan, inode));
     plan.add(Action::create, by, location, EntryKind::inode, std::move(inode));
-    return made;
+    co_return made;
   }
   DirectoryHeader header{made.id, id_, made.version, std::move(inode.attributes), parent.header.salt, entry.name};
   if (parent.header.locking) header.locking.emplace();
   plan.add_directory(Action::create, by, location, std::move(header));
   if (parent.root.lease) write_lease(plan, made.id, *inherited(parent.root.lease));
-  return made;
+  co_return made;
 }
 
 // A directory can have become locking since the client has lost its lease.
@@ -243,7 +245,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     } else if (!vacated.contains(entry.name)) {
       planned[plan.require_absent(entry_key(id_, entry.name))] = i;
     }
-    added.entries[i] = plan_entry(plan, loaded, entry, addition.salt, lock);
+    CO_ASSIGN_OR_RETURN(added.entries[i], co_await plan_entry(plan, loaded, entry, addition, lock));
     plan.adds_data();
   }
   plan.write(last_batch_key(id_, lease_.hold),

@@ -10,6 +10,8 @@
 
 namespace vnetfs::node {
 
+class DirectCommit;
+
 // A LeasedDirectory serves one request.
 class LeasedDirectory {
  public:
@@ -29,6 +31,7 @@ class LeasedDirectory {
     ChangeTarget directory;
     std::vector<NewEntry> entries;    // valid, and with different names
     std::vector<NameChange> changes;  // with different names
+    DirectCommit* chunks = nullptr;   // has those of the entries
     Tree::Trash trash;
     std::uint64_t salt = 0;
     FileTime modified = 0;  // of the directory; 0: it stays
@@ -61,8 +64,8 @@ class LeasedDirectory {
   Task<Status> read_slot(std::string name, Slot& into);
   // Returns false if the change is left out. Its names are erased from `slots`.
   Task<Result<bool>> plan_change(NamespacePlan& plan, const NameChange& change, const Tree::Trash& trash, Slots& slots);
-  Made plan_entry(NamespacePlan& plan, const LoadedHeader& parent, const NewEntry& entry, std::uint64_t salt,
-                  const std::optional<ObjectLock>& lock);
+  Task<Result<Made>> plan_entry(NamespacePlan& plan, const LoadedHeader& parent, const NewEntry& entry,
+                                const Addition& addition, const std::optional<ObjectLock>& lock);
   Task<Result<std::optional<ObjectLock>>> lock_of_entries(NamespacePlan& plan, const DirectoryHeader& header,
                                                           EntryLocation here);
   // What an earlier request has made of the entry, if it still has its name.

@@ -129,7 +129,7 @@ class FileService {
   static Upload record_of(const OpenedUpload& opened, const Caller& caller);
   Task<Result<Inode>> commit_direct(Caller caller, std::string path, CommitRequest request, Change change);
 
-  class DirectCommit;
+  friend class DirectCommit;
   class Edit;
   class FileTask;
   class Consolidation;

@@ -175,11 +175,11 @@ Task<Status> sync_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.kernel.write(*file.descriptor, 0, "text"));
   CO_RETURN_IF_ERROR(co_await one.mount.files().sync(*file.descriptor));
   EXPECT((!directory->buffered && !file.entry.inode->buffered));
-  // More than the policy keeps beside the inode.
-  CO_ASSIGN_OR_RETURN(MountedInode * large, co_await one.put(*directory, "large", std::string(5000, 'x')));
+  // More than one chunk.
+  CO_ASSIGN_OR_RETURN(MountedInode * large, co_await one.put(*directory, "large", std::string(20'000, 'x')));
   EXPECT(!large->buffered);
   CO_ASSIGN_OR_RETURN(const Inode stored, co_await two.client.names.stat("/new/large", false, kTimeout));
-  EXPECT((stored.size == 5000 && stored.manifest));
+  EXPECT((stored.size == 20'000 && stored.manifest));
   co_return Status();
 }
 
