@@ -84,7 +84,10 @@ Task<Result<BucketDirectories::Listing>> BucketReader::list(std::string director
 
 Task<Result<node::Inode>> BucketReader::find(std::string path) {
   CO_RETURN_IF_ERROR(count_read());
-  co_return co_await client_.names.stat(root_ + "/" + path, false, client_.timeout);
+  net::LookUpFileRequest request{.path = root_ + "/" + path, .handle = false, .passes_silent = true};
+  CO_ASSIGN_OR_RETURN(auto found,
+                      co_await client_.files.call<net::LookUpFile>(std::move(request), true, client_.timeout));
+  co_return std::move(found.inode);
 }
 
 }  // namespace vnetfs::gateway

@@ -48,7 +48,7 @@ struct TreeQuery {
   std::string entered;               // in the listed directory, only those whose names begin like this are entered
   std::vector<std::string> skipped;  // no directory with one of these names is entered
   bool content = false;              // include the content of small files
-  bool passes_silent = false;        // do without the entries that a mount has buffered, and does not store in time
+  bool passes_silent = false;        // do without the entries that a silent mount has buffered
 
   TreeQuery() {}
   VORTEX_FIELDS(after, max, files_max, below, entered, skipped, content, passes_silent)

@@ -16,8 +16,9 @@ struct LookUpFileRequest {
   bool handle = true;       // include a handle
   std::optional<Id> lease;  // the hold of the client's own write lease on the file, which is not recalled
   std::optional<node::KnownContent> known;  // with `content` and `handle`: the changes since then suffice
-  bool scattered = false;  // with `handle`: reading around the file's write log has cost as much as a compaction
-  VORTEX_FIELDS(path, follow, content, handle, kExtensions, lease, known, scattered)
+  bool scattered = false;      // with `handle`: reading around the file's write log has cost as much as a compaction
+  bool passes_silent = false;  // for a listing, as in TreeQuery
+  VORTEX_FIELDS(path, follow, content, handle, kExtensions, lease, known, scattered, passes_silent)
 };
 struct LookUpFileResponse {
   node::Inode inode;

@@ -27,8 +27,8 @@ struct WriteLease {
 inline constexpr Duration kWriteLeaseTrusted = seconds(10);
 // A lease that is not returned after a recall is marked, and then revoked, even if its session continues.
 inline constexpr Duration kWriteLeaseMarked = seconds(1), kWriteLeaseRevoked = seconds(17);
-// A holder that can reach the cluster has stored its entries this long after a recall.
-inline constexpr Duration kWriteLeaseOverdue = milliseconds(2500);
+// A holder is silent if it has not asked for recalls during this much of one.
+inline constexpr Duration kWriteLeaseSilent = milliseconds(2500);
 // Clocks may run at different speeds.
 static_assert(kWriteLeaseTrusted * 5 / 4 < kWriteLeaseRevoked - kWriteLeaseMarked);
 

@@ -36,29 +36,36 @@ std::shared_ptr<LeaseRecalls::Recall> LeaseRecalls::begin(const FoundLease& foun
   const std::pair<dht::Key, Id> name(found.record, found.lease.hold);
   if (auto running = recalls_.find(name); running != recalls_.end()) return running->second;
   if (recalls_.size() >= kRecallsMax || tasks_.cancelled()) return nullptr;
-  auto recall = std::make_shared<Recall>(env_.loop(), found.lease.session);
+  auto recall = std::make_shared<Recall>(env_.loop(), found.lease);
   recalls_.emplace(name, recall);
   recalled_.add(1);
   tasks_.spawn(run(found, recall));
   return recall;
 }
 
-bool LeaseRecalls::has_overdue_lease(const Id& session) const {
-  return std::ranges::any_of(recalls_, [&session](const auto& running) {
-    return running.second->session == session && running.second->waited >= kWriteLeaseOverdue;
+bool LeaseRecalls::is_silent(const WriteLease& holder) const {
+  return std::ranges::any_of(recalls_, [&holder](const auto& running) {
+    return running.second->has_holder_of(holder) && running.second->silent >= kWriteLeaseSilent;
   });
 }
 
-void LeaseRecalls::note_overdue(const Id& session) {
-  for (const auto& [name, recall] : recalls_)
-    if (recall->session == session) recall->changed.notify_all();
+void LeaseRecalls::note_silence(Recall& recall, Duration round) {
+  const Duration before = std::exchange(recall.silent, recall.silent + round);
+  if (before >= kWriteLeaseSilent || recall.silent < kWriteLeaseSilent) return;
+  for (const auto& [name, other] : recalls_)
+    if (other->has_holder_of(recall.lease)) other->changed.notify_all();
+}
+
+Task<void> LeaseRecalls::notify(FoundLease found, std::shared_ptr<Recall> recall) {
+  const bool heard = co_await notify_(std::move(found));
+  if (heard) recall->silent = Duration(0);
 }
 
 Task<Status> LeaseRecalls::await(FoundLease found, Instant until, LeaseWait wait) {
   const std::shared_ptr<Recall> recall = begin(found);
   if (!recall) co_return file_is_leased();
   const TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([recall] { recall->changed.notify_all(); }));
-  auto is_passed = [&] { return wait == LeaseWait::overdue && has_overdue_lease(recall->session); };
+  auto is_passed = [&] { return wait == LeaseWait::silent && is_silent(recall->lease); };
   bool woken = true;
   while (woken && !recall->ended.has_value() && !is_passed() && env_.now() < until)
     woken = co_await recall->changed.wait();
@@ -69,25 +76,25 @@ Task<Status> LeaseRecalls::await(FoundLease found, Instant until, LeaseWait wait
 }
 
 Task<void> LeaseRecalls::run(FoundLease found, std::shared_ptr<Recall> recall) {
-  Status ended = co_await end(found, *recall);
+  Status ended = co_await end(found, recall);
   while (is_interrupted_recall(ended) && !tasks_.cancelled()) {
     ended = co_await sleep_for(env_, kRecallAgain);
-    if (ended.ok()) ended = co_await end(found, *recall);
+    if (ended.ok()) ended = co_await end(found, recall);
   }
   recalls_.erase(std::pair(found.record, found.lease.hold));
   recall->ended = ended.ok();
   recall->changed.notify_all();
 }
 
-Task<Status> LeaseRecalls::end(FoundLease found, Recall& recall) {
+Task<Status> LeaseRecalls::end(FoundLease found, std::shared_ptr<Recall> recall) {
   const WriteLease& lease = found.lease;
-  Duration& waited = recall.waited;
+  Duration& waited = recall->waited;
   Duration notify_after(0), pause = kRecallPollMin;
-  while (!recall.marked || waited < kWriteLeaseRevoked) {
+  while (!recall->marked || waited < kWriteLeaseRevoked) {
     const Instant begun = env_.now();
     if (waited >= notify_after) {
       notify_after = waited + kRecallAgain;
-      tasks_.spawn(notify_(found));
+      tasks_.spawn(notify(found, recall));
       CO_ASSIGN_OR_RETURN(const bool alive, co_await sessions_.exists(lease.session, kRecallTimeout));
       if (!alive) co_return co_await revoke(found, "its session has ended");
     }
@@ -95,14 +102,14 @@ Task<Status> LeaseRecalls::end(FoundLease found, Recall& recall) {
     pause = std::min(pause * 3 / 2, kRecallPollMax);
     CO_ASSIGN_OR_RETURN(const auto now, co_await read_lease(records_, found.record, kRecallTimeout));
     if (!now || !now->lease.is(lease)) co_return Status();
-    const Duration before = waited;
-    waited += std::min<Duration>(env_.now() - begun, kRecallRoundMax);
-    if (before < kWriteLeaseOverdue && waited >= kWriteLeaseOverdue) note_overdue(lease.session);
-    if (waited < kWriteLeaseMarked || recall.marked) continue;
+    const Duration round = std::min<Duration>(env_.now() - begun, kRecallRoundMax);
+    waited += round;
+    note_silence(*recall, round);
+    if (waited < kWriteLeaseMarked || recall->marked) continue;
     CO_RETURN_IF_ERROR(
         co_await update_lease(records_, found.record, lease.session, lease.hold, LeaseUpdate::mark, kRecallTimeout));
     waited = kWriteLeaseMarked;
-    recall.marked = true;
+    recall->marked = true;
   }
   co_return co_await revoke(found, "it was not returned in time");
 }

@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t kLeaseClientsMax = 4096;
 // A client that was silent for this time is forgotten when another one arrives.
 constexpr Duration kLeaseClientSilent = seconds(30);
+// Longer than the pause between the repetitions of a recall.
+constexpr Duration kLeaseClientHeard = milliseconds(400);
 constexpr Duration kLeaseWatchTime = seconds(1), kNotifyTimeout = seconds(1);
 
 Error too_many_leases(const char* which) {
@@ -125,28 +127,33 @@ Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::Reque
 }
 
 Task<Status> WriteLeaseService::handle(net::RequestContext, net::RecallWriteLeaseRequest request) {
-  pass_on(request);
+  if (!pass_on(request)) co_return Error(Code::not_found, "the client is not asking for recalls");
   co_return Status();
 }
 
-Task<void> WriteLeaseService::notify(FoundLease found) {
+Task<bool> WriteLeaseService::notify(FoundLease found) {
   const WriteLease& lease = found.lease;
   net::RecallWriteLeaseRequest request{lease.session, {found.file, lease.hold}};
   if (!name_in(found.record, RecordKind::write_lease)) request.lease.record = found.record;
   if (lease.member == membership_.id()) co_return pass_on(request);
   auto member = membership_.directory().find(lease.member);
-  if (!member) co_return;
+  if (!member) co_return false;
   const net::Target target(lease.member, member->address);
   const net::CallOptions options(kNotifyTimeout);
-  (void)(co_await membership_.peers().call<net::RecallWriteLease>(target, request, options)).ok();
+  const auto passed = co_await membership_.peers().call<net::RecallWriteLease>(target, request, options);
+  co_return passed.ok();
 }
 
-void WriteLeaseService::pass_on(const net::RecallWriteLeaseRequest& recall) {
+bool WriteLeaseService::pass_on(const net::RecallWriteLeaseRequest& recall) {
   const ClientPtr client = find(recall.session_id);
-  if (!client || client->recalled.size() >= WriteLease::kOfSessionMax) return;
-  if (std::ranges::find(client->recalled, recall.lease) != client->recalled.end()) return;
+  if (!client) return false;
+  // On a slow link, it may have asked since the last recall, and not be waiting now.
+  const bool listens = client->watching > 0 || env_.now() < client->heard + kLeaseClientHeard;
+  const bool known = std::ranges::find(client->recalled, recall.lease) != client->recalled.end();
+  if (known || client->recalled.size() >= WriteLease::kOfSessionMax) return listens;
   client->recalled.push_back(recall.lease);
   client->changed.notify_all();
+  return listens;
 }
 
 }  // namespace vnetfs::node

@@ -64,8 +64,9 @@ class WriteLeaseService {
   Task<Result<net::NewEntryDefaults>> defaults_for(const Caller& caller, Id directory, Duration timeout);
   // Sets `storing` if a client has not finished in time.
   Task<void> recall_own_directories(bool pause, bool& storing);
-  Task<void> notify(FoundLease found);
-  void pass_on(const net::RecallWriteLeaseRequest& recall);
+  // Both return whether the client is listening.
+  Task<bool> notify(FoundLease found);
+  bool pass_on(const net::RecallWriteLeaseRequest& recall);
 
   Env& env_;
   dht::Records& records_;

@@ -9,6 +9,7 @@
 #include "node/model/access/rights.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/path.h"
+#include "node/server/namespace/lease_wait.h"
 #include "node/server/references/tenant_space.h"
 
 namespace vnetfs::node {
@@ -23,7 +24,8 @@ struct Caller {
   std::uint32_t replicas_max = kReplicasMax;
   // The hold of its own write lease on the file that it reads.
   std::optional<Id> lease;
-  std::uint64_t mirror_token = 0;  // as in its Change
+  LeaseWait lease_wait = LeaseWait::end;  // for the directories in which it looks names up
+  std::uint64_t mirror_token = 0;         // as in its Change
 
   // A member acting on its own behalf, with all permissions.
   static Caller root();

@@ -21,7 +21,8 @@ struct FoundDirectory {
   Id id;
   std::optional<Id> parent;  // where the path found it, and under which name
   std::string name;
-  std::optional<Id> hold;  // of the caller's own write lease on it, which is not recalled; it may have ended
+  std::optional<Id> hold;           // of the caller's own write lease on it, which is not recalled; it may have ended
+  LeaseWait wait = LeaseWait::end;  // for that of another client, when a name is looked up
 
   FoundDirectory() = default;
   FoundDirectory(const Id& directory) : id(directory) {}  // NOLINT(google-explicit-constructor)

@@ -7,7 +7,7 @@
 #include "node/model/protocol/change.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/keys.h"
-#include "node/server/namespace/tree_types.h"
+#include "node/server/namespace/lease_wait.h"
 
 namespace vnetfs::node {
 

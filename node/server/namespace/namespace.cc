@@ -32,12 +32,15 @@ Task<Status> add_applied_policy(Tree& tree, Inode& directory, Duration timeout) 
 Task<Result<Inode>> Namespace::stat(Caller caller, std::string path, FollowSymlinks follow, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(std::move(caller), std::move(path), Permission::read, follow, timeout));
+  const bool for_listing = at.caller.lease_wait == LeaseWait::silent;
+  const LeaseReader reader =
+      for_listing ? LeaseReader::for_listing(tree_.env().now(), timeout) : LeaseReader(at.caller.lease);
   Inode inode;
   if (at.root()) {
-    CO_ASSIGN_OR_RETURN(inode, co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease)));
+    CO_ASSIGN_OR_RETURN(inode, co_await tree_.directory(at.directory.id, timeout, reader));
   } else {
-    CO_ASSIGN_OR_RETURN(inode, co_await tree_.lookup(at.directory, at.name, timeout, std::move(at.slot), at.file,
-                                                     LeaseReader(at.caller.lease)));
+    CO_ASSIGN_OR_RETURN(inode,
+                        co_await tree_.lookup(at.directory, at.name, timeout, std::move(at.slot), at.file, reader));
     CO_RETURN_IF_ERROR(check_found(at, inode));
   }
   if (inode.type == FileType::directory) CO_RETURN_IF_ERROR(co_await add_applied_policy(tree_, inode, timeout));

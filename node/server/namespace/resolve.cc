@@ -70,6 +70,7 @@ struct Namespace::Walk {
   std::vector<Slot> ahead;    // of the next names, in reverse order
   std::shared_ptr<const Rights> rights;
   bool implies = false;
+  LeaseWait wait = LeaseWait::end;
   std::vector<std::string> below;  // the names behind `last`, if that is a missing directory
 
   // Whether this missing directory, and those that follow, can be created together with an object.
@@ -105,10 +106,11 @@ struct Namespace::Walk {
   }
   // The first directory has no name here: it is the root, or was found by its handle.
   FoundDirectory found(std::size_t i) const {
-    if (i > 0) return FoundDirectory(directories[i].id, directories[i - 1].id, directories[i].name);
-    FoundDirectory first(directories[0].id);
-    first.hold = hold;
-    return first;
+    FoundDirectory at(directories[i].id);
+    if (i > 0) at = FoundDirectory(at.id, directories[i - 1].id, directories[i].name);
+    if (i == 0) at.hold = hold;
+    at.wait = wait;
+    return at;
   }
   // Up to the directory that contains the last name. Empty unless the walk began at the root.
   std::vector<Id> ids_from_root() const {
@@ -260,6 +262,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   Path whole = walk.base;
   whole.names.insert(whole.names.end(), path.names.begin(), path.names.end());
   if (!caller.may(right, whole)) co_return denied(whole);
+  walk.wait = caller.lease_wait;
   walk.todo.assign(path.names.rbegin(), path.names.rend());
   walk.wants_directory = path.directory;
   for (std::size_t steps = 0; !walk.todo.empty(); ++steps) {

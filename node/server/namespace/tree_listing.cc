@@ -60,6 +60,12 @@ class TreeLister {
   Duration timeout_for(const Item& item) const {
     return is_read_ahead(item) ? std::min(left(), kReadAheadTimeout) : left();
   }
+  LeaseWait lease_wait() const { return query_.passes_silent ? LeaseWait::silent : LeaseWait::end; }
+  FoundDirectory found(const Id& directory) const {
+    FoundDirectory at(directory);
+    at.wait = lease_wait();
+    return at;
+  }
   std::size_t size_of(const Item& item) const;
   Task<Result<TreePage>> describe_all();
   // Takes the inode from what was read already, if that suffices.
@@ -90,7 +96,7 @@ Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
   for (std::size_t depth = 0; depth < after.size(); ++depth) {
     next_.push_front({static_cast<std::uint32_t>(depth), directory, after[depth]});
     if (depth + 1 == after.size()) break;
-    auto entry = co_await tree_.entry(directory, after[depth], left());
+    auto entry = co_await tree_.entry(found(directory), after[depth], left());
     if (!entry.ok() && !entry.is(Code::not_found)) co_return entry.error();
     if (!entry.ok() || !*entry || (*entry)->kind != EntryKind::directory) break;
     directory = (*entry)->id;
@@ -124,8 +130,7 @@ Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max, std::s
   if (only_first) max = 1;
   ListOptions how;
   how.bytes = static_cast<std::uint32_t>(bytes);
-  if (query_.passes_silent) how.wait = LeaseWait::overdue;
-  if (is_read_ahead(*rest)) how.wait = LeaseWait::none;
+  how.wait = is_read_ahead(*rest) ? LeaseWait::none : lease_wait();
   auto listing = co_await tree_.list(rest->directory, rest->name, max, timeout_for(*rest), how);
   if (listing.is(Code::not_found)) listing = Listing();
   if (!listing.ok() && (!is_read_ahead(*rest) || listing.is(Code::cancelled))) co_return listing.error();
@@ -188,7 +193,7 @@ Task<Status> TreeLister::describe(Item& item, TreeListed& out) {
   if (entry.kind == EntryKind::directory) {
     inode = co_await tree_.directory(entry.id, timeout_for(item));
   } else if (entry.kind == EntryKind::linked || entry.inode->lease) {
-    inode = co_await tree_.lookup(item.directory, item.name, left(), std::nullopt, std::nullopt, lease_reader_);
+    inode = co_await tree_.lookup(found(item.directory), item.name, left(), std::nullopt, std::nullopt, lease_reader_);
     // What is below it was not listed, but the caller would continue there.
     if (inode.ok() && inode->type == FileType::directory) co_return Status();
   } else {

@@ -64,7 +64,8 @@ Task<Result<Slot>> TreeTransaction::find(FoundDirectory found, std::string name)
     // The holder has stored what concerns this name before it sent the request.
     if (note_if_own(found, state.lease)) co_return slot;
     if (record) {
-      if (state.lease && state.lease->exclusive) CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease));
+      if (state.lease && state.lease->exclusive)
+        CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease, found.wait));
       continue;
     }
     // The entry does not exist, provided that the part has not been split meanwhile, and that no client had it in its
@@ -72,7 +73,7 @@ Task<Result<Slot>> TreeTransaction::find(FoundDirectory found, std::string name)
     if (state.header != 0 && std::exchange(recalled, true)) co_return slot;
     if (state.header != 0) {
       // Without a lease now, there may have been one when the entry was read.
-      CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease));
+      CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease, found.wait));
       continue;
     }
     CO_RETURN_IF_ERROR(co_await parts_.refresh(directory, slot.location.part, left()));

@@ -12,18 +12,13 @@
 #include "base/task.h"
 #include "node/model/access/rights.h"
 #include "node/model/schema/inode.h"
+#include "node/server/namespace/lease_wait.h"
 
 namespace vnetfs::node {
 
 struct Listed {
   std::string name;
   Entry entry;
-};
-// How long a request waits for a write lease of another client.
-enum class LeaseWait {
-  none,     // it fails with `busy`, and recalls nothing
-  overdue,  // until the lease ends, or any lease of its holder is overdue; then what is stored will do
-  end,
 };
 struct ListOptions {
   std::uint32_t bytes = 1 * kMiB;  // for each part of the directory, and one more entry

@@ -61,6 +61,7 @@ Task<Result<net::Reply<net::LookUpFile>>> look_up_file(FileService& service, Res
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
   Caller caller = service.caller_of(context);
   caller.lease = request.lease;
+  if (request.passes_silent) caller.lease_wait = LeaseWait::silent;
   Duration timeout = time_left(service.env(), context);
   const FollowSymlinks follow = request.follow ? FollowSymlinks::yes : FollowSymlinks::no;
   net::LookUpFileResponse response;
@@ -187,6 +188,7 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
   Caller caller = service.caller_of(context);
   auto too_long = [](const std::string& name) { return name.size() > kNameMax; };
   TreeQuery& query = request.query;
+  if (query.passes_silent) caller.lease_wait = LeaseWait::silent;
   if (query.skipped.size() > TreeQuery::kSkippedMax) co_return Code::too_large;
   if (query.after.size() > kPathMax / 2 + 1 || std::ranges::any_of(query.after, too_long))
     co_return Error(Code::invalid_path, "the tree is too deep to be listed");
@@ -202,7 +204,8 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
 
 Task<Result<ObjectPage>> serve_object_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
                                               net::ListObjectsRequest request) {
-  const Caller caller = service.caller_of(context);
+  Caller caller = service.caller_of(context);
+  caller.lease_wait = LeaseWait::silent;
   const ObjectQuery& query = request.query;
   if (query.from.size() > kPathMax || query.from < query.prefix || query.prefix.find('/') != std::string::npos)
     co_return Error(Code::invalid_argument, "the prefix or the first key of the listing is invalid");

@@ -467,10 +467,41 @@ Task<Status> pass_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
     CO_ASSIGN_OR_RETURN(const TreePage page, co_await two.client.files.call<net::ListTree>(bucket, true, kTimeout));
     EXPECT_EQ(page.entries.size(), 4);
   }
-  EXPECT(env.now() < began + kWriteLeaseOverdue + kWriteLeaseMarked);
+  bucket.path = "/leased/missing";
+  EXPECT((co_await two.client.files.call<net::ListTree>(bucket, true, kTimeout)).is(Code::not_found));
+  const net::LookUpFileRequest passed{.path = bucket.path, .handle = false, .passes_silent = true};
+  EXPECT((co_await two.client.files.call<net::LookUpFile>(passed, true, kTimeout)).is(Code::not_found));
+  EXPECT(env.now() < began + kWriteLeaseSilent + kWriteLeaseMarked);
   // The holder may have this name in its buffer.
   const auto missing = co_await two.client.names.stat("/leased/new", false, kTimeout);
   EXPECT((missing.is(Code::not_found) && env.now() > began + kWriteLeaseTrusted));
+  co_return Status();
+}
+
+Task<void> expect_bucket_with_file(FakeKernel* kernel) {
+  net::ListTreeRequest bucket{.path = "/"};
+  bucket.query.passes_silent = true;
+  const auto page = co_await kernel->client.files.call<net::ListTree>(bucket, true, kTimeout);
+  EXPECT((page.ok() && page->entries.size() == 1));
+}
+
+// The holder hears the recalls, but takes long, as on a slow link.
+Task<Status> await_slow_mount(Env& env, FakeKernel& one, FakeKernel& two) {
+  net::LeaseDirectoryRequest lease{.directory = "/"};
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kTimeout));
+  const net::Target member = one.client.session.any_member();
+  const net::CallOptions options(kTimeout);
+  CO_RETURN_IF_ERROR(co_await one.client.session.peers().call<net::LeaseDirectory>(member, lease, options));
+  TaskGroup listing(env.loop());
+  listing.spawn(expect_bucket_with_file(&two));
+  const net::WatchWriteLeasesRequest watch{.session = lease.session};
+  for (const Instant until = env.now() + 3 * kWriteLeaseSilent; env.now() < until;)
+    CO_RETURN_IF_ERROR(co_await one.client.session.peers().call<net::WatchWriteLeases>(member, watch, options));
+  op::ChangeEntries batch;
+  batch.session = lease.session;
+  batch.entries.emplace_back().name = "file";
+  CO_RETURN_IF_ERROR(co_await one.client.files.apply(FileChange("/", batch, one.client.names.change(kTimeout))));
+  co_await listing.join();
   co_return Status();
 }
 
@@ -553,6 +584,8 @@ TEST_CASE("a snapshot says that a mount has not stored its files") { MountRig().
 TEST_CASE("a mount that does not respond holds up paths through its directory, and listings of its bucket, briefly") {
   MountRig().run(pass_silent_mount);
 }
+
+TEST_CASE("the listing of a bucket waits for a mount that is slow") { MountRig().run(await_slow_mount); }
 
 TEST_CASE("a snapshot waits for a mount that has lost contact with its member") {
   MountRig().run(snapshot_silent_mount);

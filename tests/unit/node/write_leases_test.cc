@@ -10,7 +10,7 @@ namespace {
 
 bool holds_lease(OpenFiles::Use& use) { return use->lease.state == FileLease::State::held && use->unsaved(); }
 
-Task<void> lose_recall(FoundLease) { co_return; }
+Task<bool> lose_recall(FoundLease) { co_return false; }
 
 // Returns the time that it takes. The session of the holder goes on.
 Task<Result<Duration>> revoke_amid_errors(Env& env, dht::LocalRecords* records) {
