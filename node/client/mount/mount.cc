@@ -369,6 +369,9 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
     if (owner || by_name) version = shown;
     auto set = co_await files_.send_for(inode, request);
     if (set.ok() || env_.now() >= deadline) co_return set;
+    // The kernel may have kept the name of a directory that is gone.
+    if (set.is(Code::not_found) && inode.directory() && options_.directory_names_kept)
+      CO_RETURN_IF_ERROR(co_await client_.find(inode, false));
     if (by_name && is_outdated(set.error())) {
       followed.emplace(files_, inode);
       CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
