@@ -336,6 +336,15 @@ def both_rename(here, there, rounds):
         other.join()
 
 
+def job_queue(here, there, rounds):
+    """The machines move a directory on in turn, without looking at it first."""
+    os.makedirs(here + "/0/job")
+    for number in range(rounds):
+        top = there if number % 2 else here
+        os.mkdir(f"{top}/{number + 1}")
+        os.rename(f"{top}/{number}/job", f"{top}/{number + 1}/job")
+
+
 def change_replaced(here, there, rounds):
     """The owner changes the attributes of a name that the other machine keeps replacing."""
     if os.geteuid() != 0:
@@ -549,7 +558,7 @@ def wait_channel(thread):
 
 
 PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, lock_file, direct, sparse,
-         racing, truncated, both_rename, change_replaced, own_writes, tail, descriptors, privileges, git_add,
+         racing, truncated, both_rename, job_queue, change_replaced, own_writes, tail, descriptors, privileges, git_add,
          suspended, beside_waiting)
 
 

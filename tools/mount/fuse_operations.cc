@@ -31,10 +31,13 @@ void reply_entry(fuse_req_t request, const Result<Mount::Entry>& entry) {
   if (!entry.ok()) return fail(request, entry.error());
   const Instant began = server.now();
   const fuse_entry_param out = entry_of(server, *entry);
-  server.attributes().note_look_up(fuse_req_ctx(request)->pid, *entry);
+  const int thread = fuse_req_ctx(request)->pid;
+  server.attributes().note_look_up(thread, *entry);
+  const bool moved = entry->inode->directory() && server.inodes().note_name(*entry->inode);
   // An interrupted caller does not learn of the inode.
   const bool told = fuse_reply_entry(request, &out) == 0;
   server.check_suspended(began, *entry->inode);
+  if (moved && !server.own_calls().is_own_thread(thread)) server.own_calls().move(*entry->inode, thread);
   if (!told) server.inodes().forget(out.ino, 1);
 }
 
@@ -52,6 +55,8 @@ void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node
 
 Task<void> look_up(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name) {
   if (too_long(request, name)) co_return;
+  const int thread = fuse_req_ctx(request)->pid;
+  if (server.own_calls().is_moving_for(thread)) co_await server.own_calls().await_moves(thread);
   reply_entry(request, co_await server.files().look_up(parent, std::move(name)));
 }
 
@@ -132,6 +137,10 @@ Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   const fuse_ino_t moved = inodes.number_at(parent, name), replaced = inodes.number_at(to_parent, to_name);
   const Status renamed = co_await server.files().rename(parent, name, to_parent, to_name, mode, whiteout);
   if (renamed.ok()) inodes.record_names(moved, parent, name);
+  // The kernel moves these itself.
+  for (const fuse_ino_t number : {moved, replaced})
+    if (const MountedInode* inode = inodes.find(number); renamed.ok() && inode != nullptr && inode->directory())
+      (void)inodes.note_name(*inode);
   if (renamed.ok()) inodes.record_names(replaced, to_parent, to_name);
   reply_status(request, renamed);
 }
@@ -146,15 +155,15 @@ Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode
 
 Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
   const int thread = fuse_req_ctx(request)->pid;
-  const bool own = server.sizes().is_own_thread(thread);
+  const bool own = server.own_calls().is_own_thread(thread);
   // Of the requests of programs, only reads, writes and seeks name their file.
   const Reply reply = info.fh != 0 || own ? Reply::to_kernel : Reply::to_program;
   if (Interception::has_untold_size(inode)) co_await server.interception().tell_size(inode);
   if (const auto known = server.attributes().status_in_call(thread, inode))
     co_return reply_attributes(request, inode, *known, reply);
   auto status = co_await server.files().status(inode, node::DropPages::by_reply);
-  if (!own && KernelSizes::may_be_too_long(inode)) {
-    co_await server.sizes().shorten(inode);
+  if (!own && OwnCalls::may_be_too_long(inode)) {
+    co_await server.own_calls().shorten(inode);
     status = co_await server.files().status(inode, node::DropPages::by_reply);
   }
   reply_attributes(request, inode, status, reply);

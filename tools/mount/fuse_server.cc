@@ -345,7 +345,7 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   mount_ = &mount;
   inodes_.emplace(env_, mount, *options_.trash, handles_);
   attributes_.emplace(env_, mount.access_times(), options_.attributes);
-  sizes_.emplace(env_, mount.files(), options_.mountpoint);
+  own_calls_.emplace(env_, mount.files(), options_.mountpoint);
   interception_.emplace(env_, *this);
   ready_ = std::move(ready);
   group_.spawn(watch_closes());
@@ -355,7 +355,7 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   fuse_session_exit(session_);
   unmount();
   co_await group_.stop();
-  co_await sizes_->stop();
+  co_await own_calls_->stop();
   co_await interception_->stop();
   closed_listings_.clear();
   co_return received;

@@ -16,9 +16,9 @@
 #include "tools/mount/interception.h"
 #include "tools/mount/kernel_attributes.h"
 #include "tools/mount/kernel_inodes.h"
-#include "tools/mount/kernel_sizes.h"
 #include "tools/mount/listings.h"
 #include "tools/mount/notifier.h"
+#include "tools/mount/own_calls.h"
 
 namespace vnetfs::mount {
 
@@ -68,7 +68,7 @@ class FuseServer final : public node::KernelCache {
   const FuseOptions& options() const { return options_; }
   Instant now() const { return env_.now(); }
   KernelAttributes& attributes() { return *attributes_; }
-  KernelSizes& sizes() { return *sizes_; }
+  OwnCalls& own_calls() { return *own_calls_; }
   Interception& interception() { return *interception_; }
   // The kernel does not take the attributes of the next reply, if it has asked for them before.
   void outdate_request(node::MountedInode& inode);
@@ -113,7 +113,7 @@ class FuseServer final : public node::KernelCache {
   HandleTable handles_;
   std::optional<KernelInodes> inodes_;  // these four are set with `mount_`
   std::optional<KernelAttributes> attributes_;
-  std::optional<KernelSizes> sizes_;
+  std::optional<OwnCalls> own_calls_;
   std::optional<Interception> interception_;
   ClosedListings closed_listings_;
   std::function<void()> ready_;

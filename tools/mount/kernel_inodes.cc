@@ -43,6 +43,13 @@ std::uint64_t KernelInodes::number_at(node::MountedInode& directory, std::string
   return inode == nullptr ? 0 : number_of(*inode);
 }
 
+bool KernelInodes::note_name(const node::MountedInode& directory) {
+  const auto known = known_.find(number_of(directory));
+  if (known == known_.end() || directory.names == nullptr) return false;
+  const std::size_t name = std::hash<std::string>()(directory.names->name) ^ number_of(*directory.names->directory);
+  return std::exchange(known->second.name, name).value_or(name) != name;
+}
+
 KernelInodes::Handle KernelInodes::tell(node::MountedInode& inode) {
   std::uint64_t number = number_of(inode);
   if (number == FUSE_ROOT_ID) return {number, 0};

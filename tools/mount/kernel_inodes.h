@@ -26,6 +26,8 @@ class KernelInodes {
   // number is in use, get their address and a random generation: their handles end when the kernel forgets them.
   Handle tell(node::MountedInode& inode);
   void forget(std::uint64_t number, std::uint64_t count);
+  // Call it when the kernel has a reference to the directory. True if it was told another name the last time.
+  bool note_name(const node::MountedInode& directory);
 
   // Null if the kernel has no reference.
   node::MountedInode* find(std::uint64_t number) const;
@@ -44,6 +46,7 @@ class KernelInodes {
     node::MountedInode* inode = nullptr;
     std::uint64_t references = 0;  // at least one, and included in those of the inode
     std::uint32_t generation = 0;
+    std::optional<std::size_t> name = {};  // of a directory: a hash that includes its parent
   };
   std::uint64_t lasting_number(const node::MountedInode& inode) const;
   // Adds the newest name of the inode.
