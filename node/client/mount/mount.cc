@@ -358,7 +358,7 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
   };
   const Instant deadline = env_.now() + client_.timeout();
   std::optional<FileUse> followed;
-  while (true) {
+  while (env_.now() < deadline) {
     CO_RETURN_IF_ERROR(co_await entries_.leases().flush(inode));
     CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(&inode));
     CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
@@ -368,7 +368,7 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
     version.reset();
     if (owner || by_name) version = shown;
     auto set = co_await files_.send_for(inode, request);
-    if (set.ok() || env_.now() >= deadline) co_return set;
+    if (set.ok()) co_return set;
     // The kernel may have kept the name of a directory that is gone.
     if (set.is(Code::not_found) && inode.directory() && options_.directory_names_kept)
       CO_RETURN_IF_ERROR(co_await client_.find(inode, false));
@@ -382,6 +382,7 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
       co_return set;
     }
   }
+  co_return Code::timed_out;
 }
 
 Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
