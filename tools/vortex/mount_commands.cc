@@ -257,7 +257,7 @@ std::vector<cli::Command> mount_commands() {
        {"--uid", "NUMBER", "treat this user as the owner of all files"},
        {"--gid", "NUMBER", "treat this group as the group of all files"},
        {"--handles", "FILE", "keep file handles valid for an NFS server, with a table in this local file"},
-       {"--cache-dir", "DIR", "keep what was read in this local directory, also for the next mount (default: none)"},
+       {"--cache-dir", "DIR", "keep what was read in this local directory, also for the next mount"},
        {"--cache-size", "SIZE", "limit the files in that directory to this size (default: 10GiB)"},
        {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
        {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
