@@ -241,8 +241,11 @@ void Node::Parts::serve_sessions() {
 }
 
 bool Node::Parts::has_space() const {
-  const DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
-  return disk.available() > 2 * disk.margins().chunks;
+  if (data_disk->available_now() <= 2 * data_disk->margins().chunks) return false;
+  if (meta_disk && meta_disk->available() <= 2 * meta_disk->margins().chunks) return false;
+  if (options.capacity == 0) return true;
+  const std::uint64_t margin = std::min(options.capacity / 4, 2 * data_disk->margins().chunks);
+  return chunks->stats().stored_bytes + metadata_bytes() + margin < options.capacity;
 }
 
 Quotas* Node::Parts::open_quotas() {

@@ -16,6 +16,7 @@ import sys
 import mount_trouble
 from cluster import Cluster, CommandFailed, until
 from health_test import Observer
+from mounts import mounted, write
 
 NODES = 3
 DISK_MIB = 128
@@ -33,8 +34,8 @@ def mount_disks(cluster):
     for node in range(1, NODES + 1):
         directory = os.path.join(cluster.data, f"node-{node}")
         os.makedirs(directory)
-        mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m", "vortex-test", directory], capture_output=True, check=False)
-        if mounted.returncode != 0:
+        result = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m", "vortex-test", directory], capture_output=True, check=False)
+        if result.returncode != 0:
             return False
     return True
 
@@ -135,9 +136,24 @@ def on_small_disks(programs, test):
         unmount_disks(cluster)
 
 
+def fill_capacity(programs):
+    """A mount stops buffering new files in time, so each one that a program has closed is stored."""
+    with Cluster(programs, 1, flags=["--capacity", "150MiB"]) as cluster, mounted(cluster, cluster.file("mount")) as top:
+        os.mkdir(top + "/files")
+        try:
+            for closed in itertools.count():
+                write(f"{top}/files/{closed}", os.urandom(1 << 20))
+        except OSError as error:
+            must(error.errno == errno.ENOSPC, f"a full cluster: {error}")
+        must(all(os.stat(f"{top}/files/{number}").st_size == 1 << 20 for number in range(closed)), "the sizes")
+        must(len(cluster.run("ls", "/files").split()) >= closed, "files that were closed are not stored")
+
+
 def main(programs):
     on_small_disks(programs, run)
     on_small_disks(programs, fill_with_small_files)
+    if os.access("/dev/fuse", os.R_OK | os.W_OK):
+        fill_capacity(programs)
     print("full disks: ok")
 
 

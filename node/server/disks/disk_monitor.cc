@@ -42,6 +42,11 @@ std::uint64_t DiskMonitor::available() const {
   return space_.available - std::min(space_.available, taken);
 }
 
+std::uint64_t DiskMonitor::available_now() const {
+  const std::uint64_t added = stored ? std::max(stored(), stored_then_) - stored_then_ : 0;
+  return available() - std::min(available(), added);
+}
+
 // As on a disk, metadata has a little more space than chunks.
 bool DiskMonitor::nearly_full() const {
   return available() < margins_.metadata || (capacity > 0 && stored() > capacity + DiskMargins(capacity).metadata);
@@ -119,6 +124,7 @@ Task<Status> DiskMonitor::read_file() {
 Task<Status> DiskMonitor::check_disk() {
   if (check) CO_RETURN_IF_ERROR(check());
   CO_ASSIGN_OR_RETURN(space_, co_await env_.disk().space(directory_));
+  if (stored) stored_then_ = stored();
   if (failures_ == 0 && (env_.resting() || env_.now() < read_next_)) co_return Status();
   read_next_ = env_.now() + kReadEvery;
   co_return co_await read_file();

@@ -48,6 +48,8 @@ class DiskMonitor {
   // Free space, without what is needed soon and what the reserve still has to take.
   std::uint64_t available() const;
   std::uint64_t available_for_chunks() const { return available() - std::min(available(), margins_.chunks); }
+  // Also without what the node has stored since the disk was last checked.
+  std::uint64_t available_now() const;
   bool nearly_full() const;
   // The reserve is in use.
   bool full() const { return reserved_ == 0 && space_.available < 2 * margins_.reserve; }
@@ -72,6 +74,7 @@ class DiskMonitor {
   const std::string directory_, file_;
   DiskMargins margins_;
   DiskSpace space_;
+  std::uint64_t stored_then_ = 0;
   std::uint64_t reserved_ = 0;  // the size of the reserve
   int failures_ = 0;            // consecutive ones
   std::uint64_t checks_ = 0;    // that the disk has responded to, also with errors
