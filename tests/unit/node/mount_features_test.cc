@@ -178,7 +178,8 @@ Task<Status> choose_unused_inodes(Env& env, FakeKernel& kernel) {
   made.type = FileType::fifo;
   CO_ASSIGN_OR_RETURN(const Mount::Entry older, co_await kernel.mount.make(kernel.mount.root(), "older", made));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
-  CO_RETURN_IF_ERROR(co_await kernel.mount.make(kernel.mount.root(), "newer", made));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry newer, co_await kernel.mount.make(kernel.mount.root(), "newer", made));
+  DirectoryCache::tell(*newer.inode, env.now());
   CO_RETURN_IF_ERROR(co_await kernel.mount.sync(kernel.mount.root()));
   EXPECT_EQ(kernel.mount.least_used(10).size(), 2);
   EXPECT((kernel.mount.least_used(1).at(0) == older.inode));
