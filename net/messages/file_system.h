@@ -34,6 +34,7 @@
 #define VORTEX_CHUNK_READ_MESSAGES(X) \
   X(161, ReadChunk, ReadChunkRequest, ReadChunkResponse, 8 * kKiB, 0, kPayloadMax, frame, true, client, bulk) \
   X(162, FindChunks, FindChunksRequest, FindChunksResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
+  X(378, RenewReadHold, RenewReadHoldRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(235, ReadFilePart, ReadFilePartRequest, Empty, kFrameBodyMax, 0, kPayloadMax, frame, true, client, bulk)
 
 #define VORTEX_UPLOAD_MESSAGES(X) \

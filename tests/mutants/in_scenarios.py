@@ -19,7 +19,7 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "recovery": [("recovery", 10)], "names": [("names", 20)], "edits": [("shared-files", 4)],
              "levels": [("upgrade", 6)], "mirror": [("mirror", 10)], "consistency": [("deep-check", 2)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
-             "uploads": [("mount-uploads", 4)],
+             "uploads": [("mount-uploads", 4)], "holds": [("slow-readers", 1)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],
              "snapshots": [("snapshot-space", 4)], "versions": [("all-features", 4), ("s3-versions", 2)],
              "machines": [("machines", 4)], "coding": [("coding", 4)], "tiers": [("tiers", 2)],

@@ -45,6 +45,7 @@ Task<Result<node::Inode>> read_file(Remote& from, std::string path, node::ByteSi
 
 // A missing chunk also fails with not_found, though the file exists.
 Task<Error> explain_fetch(Remote& from, std::string path, Error error) {
+  if (error.message() == node::kChangedWhileFetched) error = Error(Code::failed, std::string(error.message()));
   if (error.is(Code::not_found)) {
     auto found = co_await from.names.stat(path, true, from.timeout);
     if (found.ok()) error = Error(Code::damaged, "some of its data is missing");

@@ -78,6 +78,7 @@ std::shared_ptr<VersionReader> FileReads::make_reader(const OpenFile& file) {
   if (file.inode.patched) opened.content = file.content;
   ReadOptions options;
   options.cache = &chunks_;
+  options.holds_content = false;
   auto reader = std::make_shared<FileReader>(env_, client_.files(), holders_, std::move(opened), options);
   auto fetch = [reader](std::uint64_t offset, std::uint64_t length) { return reader->read(offset, length); };
   VersionReader made{.version = ReadAhead(env_, group_, file.inode.size, std::move(fetch), client_.files().link())};

@@ -77,6 +77,8 @@ class NodeSelector {
   // Where a request with this route_of() should go.
   virtual Route route_for(std::string_view) { return {}; }
   virtual void failed(const net::Target& target, const Error& error) = 0;
+  // As in ChunkLocator. The request may outlast the client that has asked for it.
+  virtual void renew_read_hold(const Id&) {}
   // Where the tokens of opened files are kept, if they are needed.
   virtual TokenCache* tokens() { return nullptr; }
   // The member considers the token for this chunk expired.
@@ -96,6 +98,7 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<OpenedFile>> open(std::string path, Duration timeout) override;
   Task<Result<OpenedFile>> open_again(std::string path, ChunkId refused, Duration timeout) override;
   Task<Status> report_scattered(std::string path, Duration timeout) override;
+  void renew_read_hold(const Id& file) override { selector_.renew_read_hold(file); }
   Task<Result<Inode>> store_small(std::string path, ByteVector content, Attributes attributes, Change change) override;
   Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
   Task<Result<OpenedUpload>> open_direct(std::string path, UploadKind kind, bool fresh, Duration timeout) override;

@@ -5,6 +5,8 @@
 #include "base/backoff.h"
 #include "base/decrease.h"
 #include "base/event.h"
+#include "node/model/protocol/chunk_read_messages.h"
+#include "node/model/schema/read_hold.h"
 
 namespace vnetfs::node {
 
@@ -42,6 +44,12 @@ net::PresentedCredential credential_in(const SessionOptions& options) {
   net::PresentedCredential presented = options.key.present();
   if (!options.credential.empty()) presented.credential = options.credential;
   return presented;
+}
+
+// If it fails, the next renewal comes in time.
+Task<void> send_read_hold(Session& session, Id file) {
+  const net::RenewReadHoldRequest request{file};
+  (void)(co_await session.ask<net::RenewReadHold>(request, kReadHoldRenewed / 2)).ok();
 }
 
 }  // namespace
@@ -148,6 +156,10 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
   if (cancelled) co_return Code::cancelled;
   if (search.refused) co_return std::move(*search.refused);
   co_return std::move(search.last);
+}
+
+void Session::renew_read_hold(const Id& file) {
+  if (!tasks_.cancelled()) tasks_.spawn(send_read_hold(*this, file));
 }
 
 Task<void> Session::stop() {

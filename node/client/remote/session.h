@@ -69,6 +69,7 @@ class Session final : public NodeSelector, public ClusterView {
   bool declared_dead(const NodeId& node) override;
   net::FailureDomains domains(const NodeId& node) override;
   std::string name(const NodeId& node) override;
+  void renew_read_hold(const Id& file) override;
   TokenCache* tokens() override { return &tokens_; }
   const net::Target* pacer() override { return members_.paced ? &gateway_ : nullptr; }
   void refused_token(const ChunkId& chunk, const net::Target& node) override;

@@ -13,6 +13,8 @@
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/manifest_walk.h"
+#include "node/model/schema/read_hold.h"
+#include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
 
@@ -63,6 +65,19 @@ Result<ByteVector> node_in(const Result<StoredBytes>& held, const ChunkId& node)
 ReadFile::ReadFile(const OpenedFile& file) : path(file.path) {
   if (file.inode.manifest) manifest = file.inode.manifest->etag;
   if (const auto known = FileLayout::of(file.inode, file.content)) layout = encode(*known);
+  const bool in_snapshot = path.find(kSnapshotsName) != std::string::npos && snapshot_path_in(path, 0);
+  if (file.inode.manifest && !in_snapshot) changing = file.inode.id;
+}
+
+ChunkReader::~ChunkReader() {
+  if (hold_timer_) env_.clock().cancel(*hold_timer_);
+}
+
+void ChunkReader::hold_later() {
+  hold_timer_ = env_.clock().call_at(env_.now() + kReadHoldRenewed, [this] {
+    files_.renew_read_hold(*file_.changing);
+    hold_later();
+  });
 }
 
 struct ChunkReader::Plain {

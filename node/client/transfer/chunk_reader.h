@@ -1,4 +1,4 @@
-// Reads the content of a file's chunks, and renews the tokens for them.
+// Reads the content of a file's chunks, and renews the tokens and the hold for them.
 #pragma once
 
 #include <memory>
@@ -17,6 +17,7 @@ namespace vnetfs::node {
 struct ReadFile {
   std::string path;  // or a handle; empty: the tokens are not renewed
   chunker::Etag manifest{};
+  std::optional<Id> changing;  // its id, if it is in chunks that a change could replace
   ByteVector layout;  // an encoded FileLayout; empty: chunks that belong to the file only in part cannot be read
 
   ReadFile() {}
@@ -35,7 +36,12 @@ class ChunkReader final : public chunker::NodeSource {
         cache_(options.cache),
         sources_(env, files, holders, options),
         file_(std::move(file)),
-        renewing_(env.loop(), 1) {}
+        renewing_(env.loop(), 1) {
+    if (options.holds_content && file_.changing) hold_later();
+  }
+  ~ChunkReader() override;
+  ChunkReader(const ChunkReader&) = delete;
+  ChunkReader& operator=(const ChunkReader&) = delete;
 
   // Reads bytes [from, from + count) of an extent that begins at `file_offset`. `not_found` when the file must be
   // opened again, because its content was replaced and chunks or tokens are gone. Bytes that patches replace may be
@@ -65,6 +71,7 @@ class ChunkReader final : public chunker::NodeSource {
                                    std::uint64_t count);
   Task<Result<Buffer>> fetch_plain(chunker::Extent extent, std::uint64_t file_offset);
   Task<Result<StoredBytes>> get(WantedBytes wanted);
+  void hold_later();
   // Opens the file again if there is no token for the chunk.
   Task<Status> renew_token(WantedBytes wanted);
 
@@ -76,6 +83,7 @@ class ChunkReader final : public chunker::NodeSource {
   ChunkCache* const cache_;  // may be null
   ChunkSources sources_;
   const ReadFile file_;
+  std::optional<TimerId> hold_timer_;
   Semaphore renewing_;
   std::optional<ChunkId> refused_node_;  // the manifest node whose new token was refused
   // So many compressed chunks are kept of which a part was read: the next read probably continues there.

@@ -47,13 +47,14 @@ struct ChunkSources::Race {
       return record_status.error();
     if (!tier_status.ok()) return tier_status.error();
     if (!record || reported.is(Code::busy)) return reported;
+    const char* erased = "the file was changed or removed while it was read, and its old content is erased";
+    // A manifest node is not reported as missing before its record is gone, since walks skip what is below it.
+    if (record->unreferenced_since != 0 && !record->held() && wanted.file_offset) return Error(Code::not_found, erased);
     if (!record->readable() && !record->object && record->unreferenced_since == 0)
       return Error(Code::damaged, "chunk " + wanted.range.chunk.short_hex() + " has no intact copy, or too few shards");
     if (record->holders.empty() && !shards_status.ok()) return shards_status.error();
     if (!reported.is(Code::not_found)) return reported;
-    if (record->unreferenced_since != 0)
-      return Error(Code::unreachable,
-                   "the file was changed or removed while it was read, and its old content is erased");
+    if (record->unreferenced_since != 0) return Error(Code::unreachable, erased);
     return Error(Code::unreachable, "no holder of chunk " + wanted.range.chunk.short_hex() + " can provide it now");
   }
 };

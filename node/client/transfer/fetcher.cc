@@ -269,10 +269,16 @@ Task<Status> Fetcher::fetch_patched(const OpenedFile& file, ByteSink& sink, std:
 }
 
 Task<Result<Inode>> Fetcher::fetch(std::string path, ByteSink& sink, FetchOptions options) {
-  CO_ASSIGN_OR_RETURN(OpenedFile file, co_await files_.open(std::move(path), options.record_timeout));
+  CO_ASSIGN_OR_RETURN(OpenedFile file, co_await files_.open(path, options.record_timeout));
   kill_point(env_, kill_points::kClientOpened);
   Inode inode = file.inode;
-  CO_RETURN_IF_ERROR(co_await fetch(std::move(file), sink, std::move(options)));
+  const Status fetched = co_await fetch(std::move(file), sink, options);
+  if (fetched.is(Code::not_found)) {
+    const auto present = co_await files_.open(std::move(path), options.record_timeout);
+    if (present.ok() && present->inode.etag != inode.etag)
+      co_return Error(Code::not_found, std::string(kChangedWhileFetched));
+  }
+  CO_RETURN_IF_ERROR(fetched);
   co_return inode;
 }
 

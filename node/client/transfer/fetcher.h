@@ -26,6 +26,10 @@ struct FetchOptions {
   FetchOptions() {}
 };
 
+// The message of `not_found` from a fetch by path, if that is the cause.
+inline constexpr std::string_view kChangedWhileFetched =
+    "it was changed while it was read, and its old content is erased";
+
 class Fetcher {
  public:
   Fetcher(Env& env, MetadataClient& files, ChunkHolders& holders) : env_(env), files_(files), holders_(holders) {}

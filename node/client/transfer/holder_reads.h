@@ -24,6 +24,8 @@ struct ReadOptions {
   bool from_tiers = true;
   // Of a compressed chunk, the reader keeps the rest for the next read. Otherwise it prefers single blocks.
   bool keep_chunks = true;
+  // The reader needs the version that it has opened, also if that takes long and the file is overwritten meanwhile.
+  bool holds_content = true;
   ChunkCache* cache = nullptr;  // shared by several readers, which it must outlive
 
   ReadOptions() {}

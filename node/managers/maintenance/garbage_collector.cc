@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
 #include "node/managers/maintenance/snapshot_chunks.h"
+#include "node/model/schema/read_hold.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/snapshot_reference.h"
 
@@ -48,6 +49,10 @@ Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::Sna
     from = std::move(page.next);
   }
   co_return false;
+}
+
+Result<bool> give_full_grace(std::optional<ChunkRecord>& record) {
+  return record && std::exchange(record->overwritten_in, std::nullopt).has_value();
 }
 
 // Reports a manifest node of which no copy is left as missing. Otherwise its removed file would keep all its space, and
@@ -224,6 +229,10 @@ Task<Status> GarbageCollector::mark_chunk(UnreferencedChunk unreferenced) {
 Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
   CO_ASSIGN_OR_RETURN(const auto until, co_await unneeded_until(reclaimable.chunk, std::move(reclaimable.retained)));
   if (!until) reclaimable.unreferenced_since = 0;
+  if (until && reclaimable.unless_held) {
+    CO_ASSIGN_OR_RETURN(const auto hold, co_await records_.get(read_hold_key(*reclaimable.unless_held), kStepTimeout));
+    if (hold) co_return co_await chunks_.change(reclaimable.chunk, give_full_grace, kStepTimeout);
+  }
   ChunkRecords::Erase erase_copy = [this](NodeId node, ChunkId of, CopyNumber up_to) { return erase(node, of, up_to); };
   for (std::size_t step = 0; step < kDropStepsMax; ++step) {
     CO_ASSIGN_OR_RETURN(DropProgress progress,

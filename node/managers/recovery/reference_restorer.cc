@@ -174,6 +174,7 @@ Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::option
   reference.inode = wanted.inode;
   record.protect(combine(record.protection(), reference.protection()));
   record.unreferenced_since = 0;
+  record.overwritten_in.reset();
   const dht::Key key = reference_key(chunk, reference.upload.id);
   plan.require_version(chunk_key(chunk), stored ? stored->version : 0);
   plan.require_version(key, found ? found->version : 0);

@@ -60,6 +60,12 @@ struct FindChunksResponse {
   VORTEX_FIELDS(records)
 };
 
+// The client is still reading a version of this file (node/model/schema/read_hold.h).
+struct RenewReadHoldRequest {
+  Id file;
+  VORTEX_FIELDS(file)
+};
+
 // Any member reads a range of one extent for the client; the response's payload is the range, with zeros where patches
 // apply. `expired` when the token is not valid (any more), `not_found` when no file needs the chunks any more.
 struct ReadFilePartRequest {

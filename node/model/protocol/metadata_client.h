@@ -57,6 +57,9 @@ class ChunkLocator {
   }
   // Has the file's write log compacted, since reading around it has cost as much. Does not wait for that.
   virtual Task<Status> report_scattered(std::string, Duration) { co_return Status(); }
+  // Keeps the chunks that changes in place replace in this file (node/model/schema/read_hold.h). Does not wait for
+  // that.
+  virtual void renew_read_hold(const Id&) {}
   // One result for each chunk; nothing for a chunk without a record.
   virtual Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
                                                                             Duration timeout) = 0;

@@ -158,6 +158,7 @@ Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredC
   if (record.unreferenced_since != 0) record.code = stored.code;
   record.protect(combine(record.protection(), {stored.replicas, stored.code}));
   record.unreferenced_since = 0;
+  record.overwritten_in.reset();
   ASSIGN_OR_RETURN(const Redundancy reached, add_stored(record, stored, rule));
   const auto [disks, machines] = reached;
   if (disks < rule.required.disks)

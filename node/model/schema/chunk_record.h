@@ -68,6 +68,8 @@ struct ChunkRecord {
   // The hash of a snapshot that was found to need it. While that exists, the garbage collector does not ask again.
   std::optional<std::uint64_t> held_by;
   TenantTag tenant;  // the first one that has stored it
+  // The file whose change in place has removed the last reference. The grace period is shorter then (read_hold.h).
+  std::optional<Id> overwritten_in;
 
   std::int64_t age_s(FileTime now) const { return now > stored_at ? (now - stored_at) / 1'000'000'000 : 0; }
   bool object_is(ObjectState state) const { return object && object->state == state; }
@@ -94,7 +96,7 @@ struct ChunkRecord {
   // Whether the code and the stripe are possible. Decoded records are.
   bool consistent() const;
   VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops,
-                kExtensions, stored_at, storage_class, object, given_up, held_by, tenant)
+                kExtensions, stored_at, storage_class, object, given_up, held_by, tenant, overwritten_in)
 };
 
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.

@@ -13,6 +13,7 @@ namespace vnetfs::node {
 // The first byte of a record's name, after the partition key. Its high four bits choose the section in which replicas
 // store the record, so that background work reads only the kinds that concern it.
 enum class RecordKind : std::uint8_t {
+  read_hold = 0x05,  // empty; see read_hold.h
   // What belongs to client sessions:
   open_file = 0x06,  // sessions that have the file open; the partition key is the inode id, as for locks
   locks = 0x07,

@@ -103,7 +103,8 @@ class ChunkRecords {
   Task<Status> resolve_upload(UploadKey upload, dht::Version version, bool overdue, chunker::NodeSource& nodes,
                               Duration timeout);
   // Marks a chunk without references for deletion. Those of the epochs up to `unneeded_until` do not count.
-  Task<Status> mark_unreferenced(ChunkId chunk, Duration timeout, dht::SnapshotEpoch unneeded_until = 0);
+  Task<Status> mark_unreferenced(ChunkId chunk, Duration timeout, dht::SnapshotEpoch unneeded_until = 0,
+                                 std::optional<Id> overwritten_in = std::nullopt);
   // Sets ChunkRecord::held_by.
   Task<Status> note_held_by(ChunkId chunk, std::uint64_t snapshot, Duration timeout);
   // Takes the next step in deleting a chunk that has been unreferenced since `unreferenced_since` (0: only finish its
@@ -143,14 +144,14 @@ class ChunkRecords {
   Task<Status> set_object_state(ChunkId chunk, TierObject object, ObjectState state, Duration timeout);
 
   Task<Result<Versioned>> read(ChunkId chunk, Duration timeout);
-
- private:
-  static constexpr unsigned kTriesMax = 100;
-
   // Reads the record, applies `change` and writes it on condition that it has not changed; repeats on conflict.
   // `change` returns false to write nothing.
   using Change = std::function<Result<bool>(std::optional<ChunkRecord>&)>;
   Task<Status> change(ChunkId chunk, Change change, Duration timeout);
+
+ private:
+  static constexpr unsigned kTriesMax = 100;
+
   Task<Result<bool>> commit(BatchPlan plan, Duration timeout);
   // Writes or erases a record. False if it does not have this version any more.
   Task<Result<bool>> replace(dht::Key key, dht::Version version, std::optional<ByteVector> value, Duration timeout);
@@ -159,7 +160,8 @@ class ChunkRecords {
                      const CopyRequirement& rule) const;
   // Raises the receipt fence, unless it was raised after this version of the chunk's record.
   Task<Status> plan_fence_above(BatchPlan& plan, ChunkId chunk, dht::Version record, Duration timeout);
-  Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout);
+  Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, std::optional<Id> overwritten_in,
+                               Duration timeout);
   // Makes the record ask for at least as much as a new or changed reference.
   void raise_to(ChunkRecord& record, const Protection& wanted) const;
 

@@ -14,6 +14,21 @@ void require_unreferenced(BatchPlan& plan, const ChunkId& chunk, dht::SnapshotEp
   plan.require_unused(key_of(chunk, RecordKind::reference), end_of(RecordKind::reference), unneeded_until);
 }
 
+// Notes which chunks are manifest nodes.
+class LoadedNodes final : public chunker::NodeSource {
+ public:
+  explicit LoadedNodes(chunker::NodeSource& nodes) : nodes_(nodes) {}
+  Task<Result<ByteVector>> load(ChunkId node) override {
+    loaded_.insert(node);
+    return nodes_.load(node);
+  }
+  bool contains(const ChunkId& chunk) const { return loaded_.contains(chunk); }
+
+ private:
+  chunker::NodeSource& nodes_;
+  std::set<ChunkId> loaded_;
+};
+
 }  // namespace
 
 void mark_confirmed(Reference& reference, const Upload& committed, const ChunkRecords& chunks) {
@@ -104,7 +119,8 @@ Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, 
   co_return Status();
 }
 
-Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout) {
+Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> uploads, std::optional<Id> overwritten_in,
+                                           Duration timeout) {
   std::vector<dht::Key> keys;
   for (const Id& upload : uploads) {
     if (!in_series(upload)) {
@@ -119,7 +135,7 @@ Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> upload
     for (std::size_t i = at; i < std::min(at + kErasedAtOnce, keys.size()); ++i) plan.erase(std::move(keys[i]));
     CO_RETURN_IF_ERROR(co_await commit(std::move(plan), timeout));
   }
-  co_return co_await mark_unreferenced(chunk, timeout);
+  co_return co_await mark_unreferenced(chunk, timeout, 0, overwritten_in);
 }
 
 Task<Result<std::vector<dht::Key>>> ChunkRecords::releases(Id partition_key, std::size_t max, Duration timeout) {
@@ -135,11 +151,16 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Release release, decode_record<Release>(record->value));
-  ManifestWalk walk(env_, nodes, [&](ChunkId chunk) { return drop_references(chunk, release.uploads, timeout); });
+  LoadedNodes loaded(nodes);
+  ManifestWalk walk(env_, nodes, [&](ChunkId chunk) {
+    // Manifest nodes get the full grace period: an earlier release that is delayed needs them.
+    const bool overwritten = release.kept && !loaded.contains(chunk);
+    return drop_references(chunk, release.uploads, overwritten ? std::optional(release.inode) : std::nullopt, timeout);
+  });
   if (!release.kept) {
     CO_RETURN_IF_ERROR(co_await walk.run(std::move(release.manifest)));
   } else {
-    auto gone = co_await chunks_only_in(env_, nodes, std::move(release.manifest), std::move(*release.kept));
+    auto gone = co_await chunks_only_in(env_, loaded, std::move(release.manifest), std::move(*release.kept));
     // The new content was replaced as well, so the chunks that it kept cannot be determined. Their references stay:
     // that wastes space but loses no data.
     if (!gone.ok() && !gone.is(Code::stale)) co_return gone.error();
@@ -154,11 +175,13 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
   co_return Status();
 }
 
-Task<Status> ChunkRecords::mark_unreferenced(ChunkId chunk, Duration timeout, dht::SnapshotEpoch unneeded_until) {
+Task<Status> ChunkRecords::mark_unreferenced(ChunkId chunk, Duration timeout, dht::SnapshotEpoch unneeded_until,
+                                             std::optional<Id> overwritten_in) {
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     if (!known.record || known.record->unreferenced_since != 0) co_return Status();
     known.record->unreferenced_since = std::max<FileTime>(wall_now(), 1);
+    known.record->overwritten_in = overwritten_in;
     BatchPlan plan;
     plan.require_version(chunk_key(chunk), known.version);
     require_unreferenced(plan, chunk, unneeded_until);

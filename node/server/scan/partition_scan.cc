@@ -4,6 +4,7 @@
 #include <bitset>
 
 #include "node/model/schema/last_batch.h"
+#include "node/model/schema/read_hold.h"
 #include "node/model/schema/readable.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
@@ -24,7 +25,7 @@ enum class Kind : std::uint8_t {
   overreplicated,
   reclaimable,
   operation,
-  released_locks,
+  session_leftover,
   session_property,
   index,
   endangered,
@@ -62,6 +63,8 @@ class PartitionScanner {
         return chunk(record);
       case RecordKind::operation:
         return operation(record);
+      case RecordKind::read_hold:
+        return expire(Kind::session_leftover, record, kReadHoldKept);
       case RecordKind::open_file:
       case RecordKind::locks:
       case RecordKind::write_lease:
@@ -190,22 +193,6 @@ class PartitionScanner {
     next = std::min<FileTime>(next, options_.wall_now + Duration(seconds(*next_s - age_s)).count());
   }
 
-  void count_tolerance(const ReplicationAssessment& need, bool coded, ReplicationCounts& totals) {
-    auto at_least_zero = [](int failures) { return static_cast<std::uint8_t>(std::max(failures, 0)); };
-    net::FailureTolerance tolerance{at_least_zero(need.spare.disks), at_least_zero(need.spare.machines),
-                                    at_least_zero(need.spare.zones)};
-    totals.tolerance.lower_to(tolerance);
-    // Shards share machines and zones by design, but must not depend on a single one.
-    if (coded && need.whole_stripe && !need.endangered) {
-      if (tolerance.zones == 0) totals.degraded.zones = 0;
-      return;
-    }
-    const int possible = coded ? record_.stripe->layout.code.parity : record_.replicas - 1;
-    for (std::uint8_t* failures : {&tolerance.disks, &tolerance.machines, &tolerance.zones})
-      if (*failures >= possible) *failures = net::FailureTolerance::kUnlimited;
-    totals.degraded.lower_to(tolerance);
-  }
-
   bool is_reclaimed_early() const {
     if (record_.object && placement_.tier(record_.object->tier) == TierState::removing) return true;
     return options_.free_space &&
@@ -220,6 +207,29 @@ class PartitionScanner {
     return snapshots->can_decide(retained_) && !(record_.held_by && snapshots->contains(*record_.held_by));
   }
 
+  // `condemned`: it is marked for deletion, and nothing refers to it.
+  void note_reclaimable(const dht::KeyView& key, bool condemned) {
+    // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
+    // arrive.
+    const bool bare = record_.unreferenced_since != 0 && !record_.held();
+    ReclaimableChunk chunk{chunk_};
+    bool due = condemned && ((bare && record_.drops.empty()) || unchanged_for(version_, options_.reclaim_grace));
+    if (condemned && !due && !bare) {
+      chunk.early = is_reclaimed_early();
+      if (!chunk.early && unchanged_for(version_, overwritten_grace(options_.reclaim_grace)))
+        chunk.unless_held = record_.overwritten_in;
+      due = chunk.early = chunk.early || chunk.unless_held;
+    }
+    if (condemned && !due) {
+      ScanCursor::Slice& slice = slice_of(chunk_);
+      slice.oldest_condemned = std::min(slice.oldest_condemned, version_);
+      if (record_.overwritten_in && !bare) slice.oldest_overwritten = std::min(slice.oldest_overwritten, version_);
+    }
+    if (due) std::tie(chunk.unreferenced_since, chunk.retained) = std::tie(record_.unreferenced_since, retained_);
+    if (due || (bare ? to_erase(record_) : record_.has_drops()))
+      note(Kind::reclaimable, key, found_.garbage.reclaimable, std::move(chunk));
+  }
+
   void close() {
     open_ = false;
     ReplicationCounts& totals = slice_of(chunk_).counts;
@@ -231,20 +241,7 @@ class PartitionScanner {
     const bool kept = record_.unreferenced_since == 0 && replicas_ < record_.replicas && at_epoch;
     if (may_go && record_.unreferenced_since == 0)
       note(Kind::unreferenced, key, found_.garbage.unreferenced, UnreferencedChunk{chunk_, retained_});
-    bool reclaimable = record_.unreferenced_since != 0 && may_go;
-    // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
-    // arrive.
-    const bool bare = record_.unreferenced_since != 0 && !record_.held();
-    bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, options_.reclaim_grace));
-    const bool early = reclaimable && !due && !bare && is_reclaimed_early();
-    due = due || early;
-    dht::Version& oldest = slice_of(chunk_).oldest_condemned;
-    if (reclaimable && !due) oldest = std::min(oldest, version_);
-    if (due || (bare ? to_erase(record_) : record_.has_drops())) {
-      ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
-      if (due) chunk.retained = retained_;
-      note(Kind::reclaimable, key, found_.garbage.reclaimable, std::move(chunk));
-    }
+    note_reclaimable(key, may_go && record_.unreferenced_since != 0);
     if (references_ == 0 && !kept) {
       ++totals.condemned;
       totals.bytes_condemned += record_.bytes_stored();
@@ -256,35 +253,9 @@ class PartitionScanner {
     if (other_class || other_code || (replicas_ < record_.replicas && !kept) || payer_.tenant() != record_.tenant)
       note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
     ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
-    count(need);
+    count_chunk(record_, need, totals);
     // Moves wait until the record has its new class.
     if (!need.idle() && (!other_class || need.under() || need.endangered)) note_task(key, need);
-  }
-
-  void count(const ReplicationAssessment& need) {
-    ReplicationCounts& totals = slice_of(chunk_).counts;
-    if (need.lost && record_.given_up) {
-      ++totals.given_up;
-      return;
-    }
-    const bool coded = record_.stripe && record_.holders.empty();
-    ++totals.chunks;
-    totals.bytes += record_.stored_size;
-    totals.lost += need.lost ? 1 : 0;
-    totals.unavailable += !need.lost && !need.in_tier && !need.spare.readable() ? 1 : 0;
-    totals.endangered += need.endangered ? 1 : 0;
-    totals.under += need.under() ? 1 : 0;
-    totals.misplaced += need.misplaced ? 1 : 0;
-    totals.below_policy +=
-        !record_.stripe && !need.in_tier && !need.under() && need.good.size() < record_.replicas ? 1 : 0;
-    totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
-    totals.coded += coded ? 1 : 0;
-    totals.converting += need.converting ? 1 : 0;
-    totals.uncodable += need.uncodable ? 1 : 0;
-    totals.bytes_saved += bytes_saved(record_);
-    if (!need.encode.empty()) totals.bytes_to_encode += record_.bytes_stored();
-    if (need.in_tier) totals.add_tiered({record_.object->tier, 1, record_.object->stored_size});
-    if (!need.in_tier) count_tolerance(need, coded, totals);
   }
 
   void note_task(const dht::KeyView& key, const ReplicationAssessment& need) {
@@ -349,7 +320,7 @@ class PartitionScanner {
       auto sessions = sessions_named(record.key().name, record.value());
       if (!sessions.ok()) return;
       // Nothing is locked. The record is kept for as long as those of operations.
-      if (sessions->empty()) return expire(Kind::released_locks, record, options_.operations_kept);
+      if (sessions->empty()) return expire(Kind::session_leftover, record, options_.operations_kept);
       property.sessions = std::move(*sessions);
     }
     property.key = record.key().copy();
@@ -483,7 +454,8 @@ class ScanPass {
         const bool other_snapshots =
             slice.snapshots && options_.snapshots && slice.snapshots != options_.snapshots->digest();
         const bool due = slice.has_findings || other_snapshots || slice.next_transition <= options_.wall_now ||
-                         scanner_.unchanged_for(slice.oldest_condemned, grace);
+                         scanner_.unchanged_for(slice.oldest_condemned, grace) ||
+                         scanner_.unchanged_for(slice.oldest_overwritten, overwritten_grace(options_.reclaim_grace));
         if (!due || chosen[number] || (endangered && slice.counts.endangered == 0)) return true;
         left_out_ = left_out_ || budget <= 0;
         chosen[number] = budget > 0;

@@ -64,6 +64,7 @@ struct ReclaimableChunk {
   // since its drops reject late receipts.
   bool early = false;
   std::vector<RetainedReference> retained;  // all that epochs have, if it is to be removed
+  std::optional<Id> unless_held;            // it is early only since it was overwritten in this file
 };
 // A directory has snapshots whose contents are unknown, or is in the snapshot index and has none any more.
 struct OutdatedIndex {
@@ -88,7 +89,7 @@ struct Garbage {
   std::vector<UnreferencedChunk> unreferenced;  // and not marked for deletion yet
   std::vector<ChunkId> overreplicated;          // with other replicas, code or class than the references ask for
   std::vector<ReclaimableChunk> reclaimable;    // marked for deletion for long enough, or with drops
-  std::vector<VersionedKey> operations;         // expired, and records of locks that were released long ago
+  std::vector<VersionedKey> operations;         // expired, also read holds and records of released locks
   std::vector<SessionProperty> session_properties;
   std::vector<OutdatedIndex> indexes;
   bool depends_on_snapshots = false;  // a newer list of the sealed snapshots may show more garbage
@@ -128,8 +129,9 @@ struct ScanCursor {
     bool has_findings = false;
     // If only epochs refer to some of its chunks: the digest of the sealed snapshots with which it was read.
     std::optional<std::uint64_t> snapshots;
-    dht::Version oldest_condemned = kNothingWaits;  // among those that wait for their grace period
-    FileTime next_transition = INT64_MAX;           // of a chunk to another class
+    dht::Version oldest_condemned = kNothingWaits;    // among those that wait for their grace period
+    dht::Version oldest_overwritten = kNothingWaits;  // among these, with the shorter one
+    FileTime next_transition = INT64_MAX;             // of a chunk to another class
   };
   // Limits what is read without a known reason: each scan adds to it, each record takes from it.
   using Credit = std::int64_t;

@@ -21,6 +21,10 @@ struct ReplicationCounts : net::ChunkCounts {
   void add(const ReplicationCounts& other);
 };
 
+struct ReplicationAssessment;
+// For a chunk that is in use.
+void count_chunk(const ChunkRecord& record, const ReplicationAssessment& need, ReplicationCounts& totals);
+
 // What the copies of a coded chunk would occupy beyond all its shards. Zero for other chunks.
 std::uint64_t bytes_saved(const ChunkRecord& record);
 

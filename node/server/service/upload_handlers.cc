@@ -2,6 +2,7 @@
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/upload_messages.h"
+#include "node/model/schema/read_hold.h"
 #include "node/server/service/handlers.h"
 
 namespace vnetfs::node {
@@ -72,6 +73,14 @@ Task<Result<net::FindChunksResponse>> serve_find_chunks(FileService& service, ne
   co_return response;
 }
 
+// Any key may do that: it only keeps some chunks for as long as those of a deleted file.
+Task<Status> serve_read_hold(FileService& service, net::RequestContext context, net::RenewReadHoldRequest request) {
+  BatchPlan plan;
+  plan.write(read_hold_key(request.file), ByteVector());
+  CO_RETURN_IF_ERROR(co_await service.names().tree().records().commit(plan.take(), time_left(service.env(), context)));
+  co_return Status();
+}
+
 Task<Status> serve_refer_to_chunks(FileService& service, net::RequestContext context,
                                    net::ReferToChunksRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
@@ -94,6 +103,7 @@ void serve_uploads(net::Dispatcher& dispatcher, FileService& service) {
   dispatcher.on<net::AddCopies>(serve_add_copies, std::ref(service));
   dispatcher.on<net::AbortUpload>(serve_abort_upload, std::ref(service));
   dispatcher.on<net::FindChunks>(serve_find_chunks, std::ref(service));
+  dispatcher.on<net::RenewReadHold>(serve_read_hold, std::ref(service));
   dispatcher.on<net::ReferToChunks>(serve_refer_to_chunks, std::ref(service));
 }
 

@@ -24,7 +24,7 @@ Traffic traffic_of(const net::MethodInfo& method) {
   };
   if (among({"WatchLeases", "WatchWriteLeases", "AwaitBandwidth"})) return Traffic::watch;
   if (among({"RenewSession", "EndSession", "RenewUpload", "ReturnWriteLease", "UnlockFile", "CancelAttempt",
-             "ReportMount", "ListMembers", "FindPartitions"}))
+             "ReportMount", "ListMembers", "FindPartitions", "RenewReadHold"}))
     return Traffic::renewal;
   const bool chunk = among({"TouchChunk", "SyncChunks", "AddCopies", "FindChunks"});
   return chunk || method.priority == net::Priority::bulk ? Traffic::chunk : Traffic::request;

@@ -149,7 +149,7 @@ Task<Status> outlive_chunks(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(
       co_await kernel.write(*table.file, kTableSize - 8 * kMiB, table.model.substr(kTableSize - 8 * kMiB)));
   CO_RETURN_IF_ERROR(co_await kernel.store(*table.file));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, std::chrono::minutes(3)));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, std::chrono::minutes(7)));
   // Without asking for the attributes, as for mmap().
   CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel.read(*table.file, 0, kTableSize));
   EXPECT(text == table.model);
@@ -197,7 +197,8 @@ Task<Status> sync_pages(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await table.create(false));
   auto counts = [&] {
     return std::array{calls_made(env), counted_by_nodes(*cluster.world, "vortex_raft_proposals_total"),
-                      counted_by_nodes(*cluster.world, "vortex_wal_written_bytes_total")};
+                      counted_by_nodes(*cluster.world, "vortex_wal_written_bytes_total"),
+                      counted_by_nodes(*cluster.world, "vortex_file_folds_total")};
   };
   const auto before = counts();
   while (table.commits < kSyncs) CO_RETURN_IF_ERROR(co_await table.commit(env.random().below(kTablePages)));
@@ -205,8 +206,11 @@ Task<Status> sync_pages(Env& env, MountedCluster cluster) {
   EXPECT_LE(after[0] - before[0], kSyncs * 102 / 100);
   const std::uint64_t commits = after[1] - before[1];
   EXPECT_LE(commits, kSyncs * 11 / 10);
-  // The log is written in whole pages, also for the commits that fold the edits.
-  EXPECT_LE((after[2] - before[2]) / 3, (kSyncs * kTablePage + commits * 4 * kKiB) * 101 / 100);
+  // The log is written in whole pages. The commits of a fold have the latest entries of the write log, and the
+  // manifest.
+  const std::uint64_t folds = after[3] - before[3];
+  EXPECT_LE(folds, kSyncs / 250);
+  EXPECT_LE((after[2] - before[2]) / 3, kSyncs * (kTablePage + 4 * kKiB) + folds * 48 * kKiB);
   table.file.reset();
   co_return co_await kernel.stop();
 }
@@ -384,8 +388,11 @@ TEST_CASE("a random page costs a mount one request between commits") {
 
 TEST_CASE("a mount reads on when the chunks of its version are erased") {
   sim::ClusterPlan plan;
-  plan.reclaim_grace = seconds(10);
-  MountRig(1, plan).run(outlive_chunks);
+  // With the latter, the records of the chunks are still there.
+  for (const Duration grace : {Duration(seconds(10)), Duration(std::chrono::hours(1))}) {
+    plan.reclaim_grace = grace;
+    MountRig(1, plan).run(outlive_chunks);
+  }
 }
 
 TEST_CASE("a mount drops only the pages that another one has patched") { MountRig().run(drop_changed_pages); }
