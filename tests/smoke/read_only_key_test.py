@@ -33,7 +33,7 @@ TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/s
          ("/secret/loop", "/secret/loox"), ("/secret/back", "/secret/bacx"), ("/pub/out/f", "/pub/out/g"),
          ("/.snapshots/all/secret/f", "/.snapshots/all/secret/g"), ("/.snapshots/all/pub", "/.snapshots/alx/pub")]
 # Requests for a path, by the numbers of their messages.
-READS = {129: lambda path: sized(path) + sized("") + struct.pack("<Ix", 10),
+READS = {129: lambda path: sized(path) + sized("") + struct.pack("<Ixxx", 10),
          146: sized,
          LOOK_UP_FILE: lambda path: sized(path) + b"\1\1\1\0"}
 # Of ChangeFiles: the number of the operation, and its fields.

@@ -4,7 +4,7 @@ namespace vnetfs::node {
 
 Task<Result<std::vector<ListedInode>>> DirectoryCursor::next(std::uint32_t entries_max) {
   CHECK(more_);
-  CO_ASSIGN_OR_RETURN(auto page, co_await names_.list(path_, after_, entries_max, timeout_));
+  CO_ASSIGN_OR_RETURN(auto page, co_await names_.list(path_, after_, entries_max, timeout_, passes_silent));
   if (page.more && page.entries.empty())
     co_return Error(Code::damaged, "the listing of the directory does not continue");
   more_ = page.more;

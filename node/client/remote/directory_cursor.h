@@ -14,6 +14,9 @@ class DirectoryCursor {
   DirectoryCursor(RemoteNamespace& names, std::string path, Duration timeout, std::string after = std::string())
       : names_(names), path_(std::move(path)), timeout_(timeout), after_(std::move(after)) {}
 
+  // It does not wait for a mount that seems dead, as in TreeQuery.
+  bool passes_silent = false;
+
   bool more() const { return more_; }
   Task<Result<std::vector<ListedInode>>> next(std::uint32_t entries_max = kPageEntries);
 

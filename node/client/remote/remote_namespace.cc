@@ -37,8 +37,9 @@ Task<Result<Inode>> RemoteNamespace::stat(std::string path, bool follow, Duratio
 }
 
 Task<Result<DetailedListing>> RemoteNamespace::list(std::string path, std::string after, std::uint32_t max,
-                                                    Duration timeout) {
-  return files_.call<net::ListFiles>({std::move(path), std::move(after), max}, true, timeout);
+                                                    Duration timeout, bool passes_silent) {
+  return files_.call<net::ListFiles>(
+      {.path = std::move(path), .after = std::move(after), .max = max, .passes_silent = passes_silent}, true, timeout);
 }
 
 Task<Result<Inode>> RemoteNamespace::make_directory(std::string path, bool above, Attributes attributes,

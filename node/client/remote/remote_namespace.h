@@ -16,7 +16,8 @@ class RemoteNamespace {
 
   Task<Result<Inode>> stat(std::string path, bool follow, Duration timeout);
   // One page; see DirectoryCursor.
-  Task<Result<DetailedListing>> list(std::string path, std::string after, std::uint32_t max, Duration timeout);
+  Task<Result<DetailedListing>> list(std::string path, std::string after, std::uint32_t max, Duration timeout,
+                                     bool passes_silent = false);
   // `above`: create missing parents, too, and succeed when the directory exists. Refuses the paths of snapshots, so
   // that none is created by a mistaken path.
   Task<Result<Inode>> make_directory(std::string path, bool above, Attributes attributes, Duration timeout);

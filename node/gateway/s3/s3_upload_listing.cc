@@ -77,6 +77,7 @@ std::set<std::string> upload_directories(const S3Request& request, const UploadQ
 
 Task<Status> find_uploads(S3Request& request, const UploadQuery& query, std::string directory, ListedUploads& listed) {
   node::DirectoryCursor cursor(request.client.names, directory, request.client.timeout);
+  cursor.passes_silent = true;
   while (cursor.more()) {
     auto page = co_await cursor.next();
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();

@@ -51,8 +51,10 @@ struct ListFilesRequest {
   std::string path;
   std::string after;  // return names after this one
   std::uint32_t max = 1000;
-  std::optional<Id> lease;  // the hold of the client's own write lease on the directory, which is not recalled
-  VORTEX_FIELDS(path, after, max, lease)
+  std::optional<Id> lease;     // the hold of the client's own write lease on the directory, which is not recalled
+  bool recalls_files = true;   // otherwise files with write leases are listed as they are stored
+  bool passes_silent = false;  // as in TreeQuery
+  VORTEX_FIELDS(path, after, max, lease, recalls_files, passes_silent)
 };
 
 // Returns a page of everything below a directory: entries in the order of their names, and after each directory what is

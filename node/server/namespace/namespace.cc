@@ -150,6 +150,7 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
                                                       std::size_t max, Duration timeout, bool recalls) {
   ListOptions how;
   how.hold = caller.lease;
+  how.wait = caller.lease_wait;
   CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(caller, std::move(path), Permission::read, timeout));
   CO_RETURN_IF_ERROR(caller.check_listing(at.path));
   const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), recalls ? timeout : Duration(0));

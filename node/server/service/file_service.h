@@ -50,7 +50,7 @@ class FileService {
   Task<Result<OpenedFile>> open(Caller caller, std::string path, FollowSymlinks follow, bool content, Duration timeout);
   // Like Namespace::list_details(), also in snapshots.
   Task<Result<DetailedListing>> list_details(Caller caller, std::string path, std::string after, std::size_t max,
-                                             Duration timeout);
+                                             Duration timeout, bool recalls = true);
   // A page of everything below a directory (node/server/namespace/tree_listing.h), also in snapshots.
   Task<Result<TreePage>> list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout);
   // Where a path is read: among the present names, or in a snapshot.

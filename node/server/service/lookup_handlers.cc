@@ -176,9 +176,11 @@ Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory
                                             net::ListFilesRequest request) {
   Caller caller = service.caller_of(context);
   caller.lease = request.lease;
+  if (request.passes_silent) caller.lease_wait = LeaseWait::silent;
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller, request.max));
   const Duration timeout = time_left(service.env(), context);
-  auto page = co_await service.list_details(std::move(caller), request.path, request.after, request.max, timeout);
+  auto page = co_await service.list_details(std::move(caller), request.path, request.after, request.max, timeout,
+                                            request.recalls_files);
   if (page.ok()) fit_to_response(*page);
   co_return page;
 }

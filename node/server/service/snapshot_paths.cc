@@ -77,10 +77,11 @@ Task<Result<DetailedListing>> FileService::list_snapshots(Id directory, std::str
 }
 
 Task<Result<DetailedListing>> FileService::list_details(Caller caller, std::string path, std::string after,
-                                                        std::size_t max, Duration timeout) {
+                                                        std::size_t max, Duration timeout, bool recalls) {
   CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
   if (at.list_of) co_return co_await list_snapshots(*at.list_of, std::move(after), max, timeout);
-  co_return co_await at.names->list_details(std::move(caller), std::move(at.path), std::move(after), max, timeout);
+  co_return co_await at.names->list_details(std::move(caller), std::move(at.path), std::move(after), max, timeout,
+                                            recalls);
 }
 
 Task<Result<TreePage>> FileService::list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout) {

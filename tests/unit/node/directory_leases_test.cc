@@ -471,6 +471,7 @@ Task<Status> pass_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   EXPECT((co_await two.client.files.call<net::ListTree>(bucket, true, kTimeout)).is(Code::not_found));
   const net::LookUpFileRequest passed{.path = bucket.path, .handle = false, .passes_silent = true};
   EXPECT((co_await two.client.files.call<net::LookUpFile>(passed, true, kTimeout)).is(Code::not_found));
+  CO_RETURN_IF_ERROR(co_await two.client.names.list("/leased", "", 9, kTimeout, true));
   EXPECT(env.now() < began + kWriteLeaseSilent + kWriteLeaseMarked);
   // The holder may have this name in its buffer.
   const auto missing = co_await two.client.names.stat("/leased/new", false, kTimeout);
