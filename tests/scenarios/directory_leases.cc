@@ -3,7 +3,8 @@
 // change names and files by requests that keep these leases.
 //
 // The operations on each directory must be linearizable, each within its call. Only those of a burst whose leases may
-// have been revoked can happen later or never. A file that was closed must have its content for everyone who finds it.
+// have been revoked can happen later or never. The same holds for the removal of trees.
+// A file that was closed must have its content for everyone who finds it.
 #include "node/model/schema/departure.h"
 #include "tests/scenarios/check_history.h"
 #include "tests/scenarios/deep_check.h"
@@ -36,8 +37,9 @@ struct Bursts {
   std::vector<BurstDirectory> directories{kBurstDirectories};
   std::map<std::uint16_t, Duration> closed;  // by the number of the file
   std::uint16_t files = 0;
-  std::uint64_t buffered = 0, removals = 0, requests = 0, unconfirmed = 0, lost = 0, removed_together = 0;
-  std::set<Id> removed_directories;
+  std::uint64_t buffered = 0, removals = 0, requests = 0, unconfirmed = 0, lost = 0, rmdirs = 0, links = 0, ahead = 0;
+  // Of the directories in trees: when rmdir() has returned, and when the last look-up began that has found it.
+  std::map<Id, Duration> removed, found;
   std::size_t silences = 0;  // that are still to come
   std::set<std::string> ended;
   bool stopping = false;
@@ -83,9 +85,11 @@ class Burst {
   }
 
   Task<Status> step() {
-    const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(29);
-    if (choice >= 27) return set_mode(name);
-    if (choice >= 24) return remove_directory();
+    const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(36);
+    if (choice >= 33) return watch_tree();
+    if (choice >= 31) return link_new(name);
+    if (choice >= 28) return alter(name);
+    if (choice >= 24) return use_tree();
     if (choice == 23) return change(Kind::exchange, name);
     if (choice >= 20) return bring(choice == 20 ? Kind::put : Kind::create, name);
     if (choice < (removes_ ? 6 : 8)) return create(name);
@@ -126,6 +130,7 @@ class Burst {
   void confirm() {
     for (NameOperation* operation : unconfirmed_) operation->known = true;
     for (NameOperation* operation : late_) operation->refused = true;
+    bursts_.removed.merge(removed_);
     if (missed_) history().missed = std::max(history().missed, *missed_);
     if (made_ && history().made) bursts_.world.violation(FailureKind::safety, "two mounts have made one directory");
     if (made_) history().made = made_;
@@ -214,54 +219,110 @@ class Burst {
     co_return end(operation, std::move(done));
   }
 
+  // As git stores an object.
+  Task<Status> link_new(std::size_t name) {
+    node::NewInode made;
+    const std::uint16_t file = ++bursts_.files;
+    const std::string from = "other" + std::to_string(made.uid = file);
+    CO_ASSIGN_OR_RETURN(auto created, co_await names_.create(*directory_, from, std::move(made)));
+    const node::OpenFiles::WritePosition front;
+    CO_RETURN_IF_ERROR(co_await mount_.write(*created.descriptor, front, burst_content(file)));
+    CO_RETURN_IF_ERROR(co_await mount_.files().flush(*created.descriptor));
+    if (env_.random().chance(0.7)) created.descriptor.reset();
+    bursts_.closed[file] = now();
+    NameOperation& operation = begin(Kind::create, name);
+    operation.file = file;
+    const auto linked = co_await names_.link(*created.entry.inode, *directory_, std::to_string(name));
+    if (linked.is(Code::not_found)) co_return linked.error();
+    bursts_.links += linked.ok() && linked->inode->buffered;
+    CO_RETURN_IF_ERROR(end(operation, linked.ok() ? Status() : Status(linked.error())));
+    if (env_.random().chance(0.3)) CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 800));
+    if (env_.random().chance(0.3)) co_return Status();
+    co_return co_await names_.remove(*directory_, from, node::RemoveWhat::file);
+  }
+
   // A removal that the mount buffers afterwards must not name the former version.
-  Task<Status> set_mode(std::size_t name) {
+  Task<Status> alter(std::size_t name) {
     auto entry = co_await names_.look_up(*directory_, std::to_string(name));
     if (!entry.ok()) co_return Status();
-    node::AttributeChange mode;
-    mode.mode = entry->status.mode ^ 1;
-    CO_RETURN_IF_ERROR(co_await names_.set(*entry->inode, std::move(mode), std::nullopt));
+    SimulatedMount::Descriptor open;
+    if (env_.random().chance(0.7)) {
+      CO_ASSIGN_OR_RETURN(open, co_await mount_.open(*entry->inode));
+    }
+    if (open && env_.random().chance(0.6)) {
+      const node::OpenFiles::WritePosition front;
+      const ByteVector same = burst_content(static_cast<std::uint16_t>(entry->status.uid));
+      CO_RETURN_IF_ERROR(co_await mount_.write(*open, front, same));
+      CO_RETURN_IF_ERROR(co_await mount_.files().flush(*open));
+    } else {
+      node::AttributeChange mode;
+      mode.mode = entry->status.mode ^ 1;
+      CO_RETURN_IF_ERROR(co_await names_.set(*entry->inode, std::move(mode), std::nullopt));
+    }
+    open.reset();
     co_return co_await change(Kind::remove, name);
   }
 
-  // As `rm -r`. The request that removes it includes the buffered removals, and ends its lease, but not one of another
-  // mount.
-  Task<Status> remove_directory() {
+  // All mounts add to the same tree, and remove it.
+  Task<Status> use_tree() {
     const std::unique_ptr<node::DirectoryStream> above = names_.open_directory(*directory_);
     if (env_.random().chance(0.5)) CO_RETURN_IF_ERROR(co_await above->read(0));
-    const std::set<Id> gone = bursts_.removed_directories;
-    auto below = co_await names_.look_up(*directory_, "shared");
-    if (below.ok() && gone.contains(below->inode->id))
-      bursts_.world.violation(FailureKind::safety, "a directory is found after its removal");
-    node::NewInode made;
-    made.type = node::FileType::directory;
-    if (below.is(Code::not_found)) below = co_await names_.make(*directory_, "shared", std::move(made));
-    if (!below.ok()) co_return below.error();
-    node::MountedInode& shared = *below->inode;
-    for (int files = 0; files < 2; ++files)
-      CO_RETURN_IF_ERROR(co_await names_.make(shared, std::to_string(++bursts_.files), node::NewInode()));
-    CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 300));
-    CO_RETURN_IF_ERROR(co_await remove_files(shared));
+    CO_RETURN_IF_ERROR(co_await fill_tree(*directory_, "shared", env_.random().below(3)));
+    const std::uint64_t pause_max = env_.random().chance(0.5) ? 300 : 1500;  // leases end after a second
+    CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, pause_max));
     if (env_.random().chance(0.2)) co_return Status();
-    const bool together = shared.lease && !shared.lease->pending.empty() && directory_->lease;
-    CO_RETURN_IF_ERROR(co_await names_.remove(*directory_, "shared", node::RemoveWhat::directory));
-    bursts_.removed_directories.insert(shared.id);
-    bursts_.removed_together += together;
+    co_return co_await remove_tree(*directory_, "shared");
+  }
+
+  Task<Status> watch_tree() {
+    for (int round = 0; round < 6; ++round) {
+      (void)(co_await find_in_tree(*directory_, "shared")).ok();
+      CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 300));
+    }
     co_return Status();
   }
 
-  Task<Status> remove_files(node::MountedInode& directory) {
-    std::vector<std::string> files;
-    const std::unique_ptr<node::DirectoryStream> stream = names_.open_directory(directory);
+  Task<Result<node::Mount::Entry>> find_in_tree(node::MountedInode& directory, std::string name) {
+    const Duration begun = now();
+    auto entry = co_await names_.look_up(directory, std::move(name));
+    if (entry.ok() && entry->inode->directory()) {
+      Duration& found = bursts_.found[entry->inode->id];
+      found = std::max(found, begun);
+    }
+    co_return entry;
+  }
+
+  Task<Status> fill_tree(node::MountedInode& parent, std::string name, std::uint64_t levels) {
+    auto entry = co_await find_in_tree(parent, name);
+    node::NewInode made;
+    made.type = node::FileType::directory;
+    if (entry.is(Code::not_found)) entry = co_await names_.make(parent, std::move(name), std::move(made));
+    CO_RETURN_IF_ERROR(entry);
+    for (std::uint64_t files = env_.random().below(4); files > 0; --files)
+      CO_RETURN_IF_ERROR(co_await names_.make(*entry->inode, std::to_string(++bursts_.files), node::NewInode()));
+    for (std::uint64_t below = levels == 0 ? 0 : 1 + env_.random().below(3); below > 0; --below)
+      CO_RETURN_IF_ERROR(co_await fill_tree(*entry->inode, "d" + std::to_string(below), levels - 1));
+    co_return Status();
+  }
+
+  // As `rm -r`.
+  Task<Status> remove_tree(node::MountedInode& parent, std::string name) {
+    CO_ASSIGN_OR_RETURN(const node::Mount::Entry entry, co_await find_in_tree(parent, name));
+    node::MountedInode& inode = *entry.inode;
+    if (!inode.directory()) co_return co_await names_.remove(parent, std::move(name), node::RemoveWhat::file);
+    bursts_.ahead += inode.lease && inode.lease->in_tree;
+    std::vector<std::string> names;
+    const std::unique_ptr<node::DirectoryStream> stream = names_.open_directory(inode);
     CO_ASSIGN_OR_RETURN(node::DirectoryStream::Listed listed, co_await stream->read(0));
     while (listed.entry != nullptr) {
-      files.push_back(listed.entry->name);
+      names.push_back(listed.entry->name);
       CO_ASSIGN_OR_RETURN(listed, co_await stream->read(listed.next));
     }
-    for (const std::string& name : files) {
-      CO_RETURN_IF_ERROR(co_await names_.look_up(directory, name));
-      CO_RETURN_IF_ERROR(co_await names_.remove(directory, name, node::RemoveWhat::file));
-    }
+    for (const std::string& below : names) CO_RETURN_IF_ERROR(co_await remove_tree(inode, below));
+    CO_RETURN_IF_ERROR(co_await names_.remove(parent, std::move(name), node::RemoveWhat::directory));
+    const bool buffered = inode.lease && inode.lease->removal;
+    bursts_.rmdirs += buffered;
+    (buffered ? removed_ : bursts_.removed).emplace(inode.id, now());
     co_return Status();
   }
 
@@ -295,6 +356,7 @@ class Burst {
   bool leased_ = false;  // when the last operation began
   std::vector<NameOperation*> unconfirmed_, late_;
   std::optional<Duration> made_, missed_;
+  std::map<Id, Duration> removed_;
 };
 
 bool has_space(const BurstDirectory& directory) { return directory.operations.size() < kBurstHistoryFull; }
@@ -318,10 +380,11 @@ Task<Status> run_burst(Env& env, SimulatedMount& mount, Bursts& bursts, Machine&
   node::ClientSession& session = mount.files().session();
   CO_ASSIGN_OR_RETURN(const Id before, co_await session.session(seconds(5)));
   const Duration begun = bursts.world.now();
-  const std::uint64_t losses = entries.losses(), buffered = bursts.buffered + bursts.removals;
+  const std::uint64_t losses = entries.losses(), buffered = bursts.buffered + bursts.removals + bursts.rmdirs;
   Burst burst(env, mount, bursts, static_cast<std::size_t>(directory - bursts.directories.begin()));
   (void)(co_await make_burst(env, burst, *directory)).ok();
-  if (bursts.silences > 0 && bursts.buffered + bursts.removals > buffered && env.random().chance(0.15)) {
+  if (bursts.silences > 0 && bursts.buffered + bursts.removals + bursts.rmdirs > buffered &&
+      env.random().chance(0.15)) {
     --bursts.silences;
     silence(env, bursts.world, machine);
   }
@@ -375,9 +438,16 @@ void check_bursts(Run& run, const Bursts& bursts) {
   run.measure("files buffered", bursts.buffered);
   run.measure("removals and renames buffered", bursts.removals);
   run.measure("names changed by requests under a lease", bursts.requests);
-  run.measure("directories removed with their files", bursts.removed_together);
+  run.measure("directory removals buffered", bursts.rmdirs);
+  run.measure("directories leased ahead", bursts.ahead);
+  run.measure("links buffered", bursts.links);
   run.measure("bursts unconfirmed", bursts.unconfirmed);
   run.measure("entries lost", bursts.lost);
+  for (const auto& [id, removed] : bursts.removed) {
+    const auto found = bursts.found.find(id);
+    run.expect(found == bursts.found.end() || found->second <= removed, FailureKind::safety,
+               "a directory is found after its removal");
+  }
   for (const BurstDirectory& directory : bursts.directories) {
     const std::string name = "directory" + std::to_string(&directory - bursts.directories.data());
     run.expect(!directory.made || directory.missed <= *directory.made, FailureKind::safety, name + " was not found");

@@ -46,7 +46,7 @@ OPERATIONS = {"store": b"\0" + sized("new") + ATTRIBUTES + b"\0",
               "link": b"\7" + sized("/pub/new"),
               "rename": b"\x08" + sized("/pub/new") + b"\0",
               "exchange": b"\x08" + sized("/pub/f") + b"\2",
-              "remove": b"\x09\0" + bytes(4),
+              "remove": b"\x09\0",
               "remove a tree": b"\x0a",
               "chmod": b"\x0b\1" + bytes(4 + 4 + 8 + 3 + 1) + b"\1"}
 

@@ -4,7 +4,6 @@
 #include "base/decrease.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/schema/keys.h"
-#include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -14,6 +13,9 @@ namespace {
 // A recall waits until all of that is stored, and each level of directories takes a request.
 constexpr std::size_t kBufferedEntriesMax = 4096, kBufferedBytesMax = 16 * kMiB, kBufferedLevelsMax = 16;
 constexpr Duration kEntryStuck = seconds(2);
+// So many changes in a directory are stored at once if the last one removes a subdirectory. Otherwise the removal of
+// the directory itself would have to wait for all of them.
+constexpr std::size_t kRemovalsAwaited = 4;
 
 std::size_t buffered_bytes_max(MountClient& client) {
   return client.files().link().window(net::Direction::send, kEntryStuck, 2 * kInlineMax, kBufferedBytesMax);
@@ -29,8 +31,38 @@ struct BufferedPath {
   std::size_t levels = 0, bytes = 0;
 };
 
-bool is_free(const DirectoryLease& lease, const std::string& name) {
+bool is_missing(const DirectoryLease& lease, const std::string& name) {
   return !lease.buffered.contains(name) && !lease.stored.contains(name) && name != kSnapshotsName;
+}
+
+bool is_free(const DirectoryLease& lease, const std::string& name) {
+  return is_missing(lease, name) && !lease.vacating.contains(name);
+}
+
+bool is_emptied(const MountedInode& directory) {
+  const DirectoryLease* lease = directory.lease.get();
+  return lease != nullptr && lease->removable && lease->stored.empty() && lease->buffered.empty();
+}
+
+// True if all that the cluster has in an emptied directory are files whose removals can be stored together with it.
+bool fits_removal(const DirectoryLease& lease) {
+  if (lease.storing || !lease.due.empty() || lease.pending.size() > DirectoryRemoval::kFilesMax) return false;
+  std::size_t bytes = 0;
+  for (const auto& [number, entry] : lease.pending) {
+    bytes += entry->removed_bytes + kRemovalBytes;
+    if (!entry->change || !entry->change->to.empty() || entry->removed != nullptr) return false;
+  }
+  return bytes <= kEntryBatchBytes;
+}
+
+// A change of its names or links leaves the version of a buffered file as it is.
+void note_names(MountedInode& file, FileTime now) {
+  Inode& inode = file.buffered->inode;
+  inode.links = file.buffered->link.empty() ? 1 : 2;
+  inode.attributes.changed = now;
+  if (!file.file) return;
+  file.file->inode.links = inode.links;
+  file.file->inode.attributes.changed = now;
 }
 
 }  // namespace
@@ -70,7 +102,7 @@ Task<Result<const Inode*>> BufferedEntries::look_up(MountedInode& directory, std
     if (!directory.lease) co_return Code::unsupported;
   }
   if (const CoveredFile* file = leases_.covered(directory, name)) co_return &file->inode;
-  if (leases_.is_open(directory) && is_free(*directory.lease, name)) co_return Code::not_found;
+  if (leases_.is_open(directory) && is_missing(*directory.lease, name)) co_return Code::not_found;
   // If the lease was revoked, a request would not wait for the buffered removals and renames.
   const bool unsure = directory.lease->barrier != 0 && !leases_.is_held(directory);
   if (unsure || !directory.lease->stored.contains(name)) CO_RETURN_IF_ERROR(co_await leases_.flush(directory));
@@ -95,6 +127,8 @@ Task<Result<bool>> BufferedEntries::await_space(MountedInode& directory, bool fo
 
 Task<Result<const Inode*>> BufferedEntries::add(MountedInode& directory, NewEntry entry) {
   const bool is_directory = entry.type == FileType::directory;
+  if (directory.lease->vacating.contains(entry.name))
+    CO_RETURN_IF_ERROR(co_await release_name(directory, entry.name, NameUse::change));
   CO_ASSIGN_OR_RETURN(bool possible, co_await await_space(directory, is_directory));
   possible = possible && is_free(*directory.lease, entry.name) && validate(entry).ok();
   // The handle of a directory has its path.
@@ -137,6 +171,8 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   buffered.seed = entry.seed;
   buffered.content = std::move(entry.content);
   note_change(directory, now);
+  lease.removals = 0;
+  lease.in_tree = false;
   if (inode.directory()) leases_.inherit(inode, lease);
   bytes_ += bytes_of(made.attributes, buffered.content);
   inode_of(inode) = std::move(made);
@@ -212,7 +248,7 @@ Task<Result<bool>> BufferedEntries::change_name(MountedInode& directory, std::st
 }
 
 bool BufferedEntries::rename_new(MountedInode& inode, const std::string& to, const CoveredFile* replaced) {
-  if (inode.directory() || !may_change(inode, 0)) return false;
+  if (inode.directory() || !may_change(inode, 0) || !inode.buffered->link.empty()) return false;
   BufferedEntry& entry = *inode.buffered;
   MountedInode& directory = *entry.directory;
   DirectoryLease& lease = *directory.lease;
@@ -231,10 +267,73 @@ bool BufferedEntries::rename_new(MountedInode& inode, const std::string& to, con
   lease.buffered.erase(entry.name);
   lease.buffered.emplace(to, &inode);
   entry.name = to;
-  entry.inode.attributes.changed = wall_now();
-  if (inode.file) inode.file->inode.attributes.changed = entry.inode.attributes.changed;
+  note_names(inode, wall_now());
   note_change(directory, entry.inode.attributes.changed);
   return true;
+}
+
+bool BufferedEntries::link(MountedInode& file, MountedInode& directory, const std::string& name) {
+  if (file.type != FileType::regular || !may_change(file, 0) || file.buffered->directory != &directory) return false;
+  BufferedEntry& entry = *file.buffered;
+  DirectoryLease& lease = *directory.lease;
+  // As for a rename.
+  if (!entry.link.empty() || lease.barrier >= entry.number || !check_name(name).ok() || !is_free(lease, name))
+    return false;
+  entry.link = name;
+  lease.buffered.emplace(name, &file);
+  ++created_;
+  note_names(file, wall_now());
+  note_change(directory, entry.inode.attributes.changed);
+  return true;
+}
+
+bool BufferedEntries::unlink(MountedInode& directory, const std::string& name) {
+  if (!directory.lease) return false;
+  const auto found = directory.lease->buffered.find(name);
+  if (found == directory.lease->buffered.end()) return false;
+  MountedInode& file = *found->second;
+  BufferedEntry& entry = *file.buffered;
+  if (entry.link.empty() || !may_change(file, 0)) return false;
+  if (name == entry.name) entry.name = entry.link;
+  entry.link.clear();
+  directory.lease->buffered.erase(found);
+  decrease(created_);
+  table_.remove(directory, name);
+  table_.add(directory, entry.name, file);
+  note_names(file, wall_now());
+  note_change(directory, entry.inode.attributes.changed);
+  return true;
+}
+
+Task<Result<bool>> BufferedEntries::remove_directory(MountedInode& parent, std::string name, MountedInode& directory) {
+  CO_RETURN_IF_ERROR(co_await leases_.await_ready(directory));
+  if (!parent.lease || !is_emptied(directory)) co_return false;
+  if (!fits_removal(*directory.lease)) CO_RETURN_IF_ERROR(co_await store_in(directory));
+  CO_ASSIGN_OR_RETURN(const bool possible, co_await await_space(parent, false));
+  if (!possible || !leases_.is_open(directory) || !is_emptied(directory) || !fits_removal(*directory.lease))
+    co_return false;
+  DirectoryLease &above = *parent.lease, &own = *directory.lease;
+  const Inode* listed = leases_.subdirectory(parent, name);
+  const bool found_since = directory.named_at >= above.granted && directory.names != nullptr &&
+                           directory.names->directory == &parent && directory.names->name == name;
+  if (listed != nullptr ? listed->id != directory.id : !found_since || !above.stored.contains(name)) co_return false;
+  const EntryPtr entry = own.removal = append(parent);
+  entry->change = NameChange{.name = name, .at = wall_now()};
+  entry->removed = &directory;
+  while (!own.pending.empty()) {
+    const EntryPtr file = own.pending.begin()->second;
+    entry->files.push_back(*file->change);
+    entry->removed_bytes += file->removed_bytes + kRemovalBytes;
+    remove(file, Status());
+  }
+  std::ranges::sort(entry->files, {}, &NameChange::name);
+  above.barrier = entry->number;
+  above.stored.erase(name);
+  above.vacating.insert(name);
+  table_.remove(parent, name);
+  note_change(parent, entry->change->at);
+  if (above.waiting.size() >= kRemovalsAwaited) make_due(entry);
+  co_return true;
 }
 
 bool BufferedEntries::change_stored(MountedInode& directory, const std::string& name, const std::string& to,
@@ -251,6 +350,7 @@ bool BufferedEntries::change_stored(MountedInode& directory, const std::string& 
   MountedInode* known = table_.find(moved->inode.id);
   const InodePin stays(table_, known != nullptr ? *known : directory);
   table_.remove(directory, name);
+  lease.removals += to.empty();
   if (!to.empty()) {
     table_.remove(directory, to);
     if (known != nullptr) table_.presume(directory, to, *known);

@@ -9,6 +9,7 @@
 #include "node/client/mount/directory_leases.h"
 #include "node/model/protocol/chunk_holders.h"
 #include "node/model/schema/new_entry.h"
+#include "node/model/schema/path.h"
 
 namespace vnetfs::node {
 
@@ -41,12 +42,17 @@ class BufferedEntries {
   const Inode& set(MountedInode& inode, const AttributeChange& change, FileTime changed);
   // Gives a file another name in its directory, or removes it if `to` is empty. Returns false if that needs a request.
   Task<Result<bool>> change_name(MountedInode& directory, std::string name, std::string to, bool may_replace);
+  // These return false if a request is necessary, too.
+  Task<Result<bool>> remove_directory(MountedInode& parent, std::string name, MountedInode& directory);
+  // Gives a buffered file a second name in its directory, and removes one of the two.
+  bool link(MountedInode& file, MountedInode& directory, const std::string& name);
+  bool unlink(MountedInode& directory, const std::string& name);
 
   // -- storing --
   // Returns when the cluster has the entry, and the inode its final id.
   Task<Status> store(MountedInode& inode);
-  // Returns when it has all changes of this name. The lease does not cover its file from then on.
-  Task<Status> release_name(MountedInode& directory, std::string name);
+  // Returns when it has all changes of this name. The lease does not cover a file that is to be changed.
+  Task<Status> release_name(MountedInode& directory, std::string name, NameUse use);
   // Returns when it has the new entries of all other directories, which may be the copies of a file that is removed.
   Task<Status> store_others(MountedInode& directory);
   // Returns when it has the directory and the names in it, or they are lost.
@@ -56,10 +62,6 @@ class BufferedEntries {
   // Both for all directories.
   Task<Status> store_all();
   Task<Status> sync_all();
-  // If the buffer has emptied the directory with a few removals and nothing else, returns these for the request that
-  // removes it. Nothing is stored there until end_removals() is told whether that has succeeded.
-  std::vector<NameChange> begin_removals(MountedInode& directory);
-  void end_removals(MountedInode& directory, bool stored);
   // Ends all leases, and returns when their entries are stored.
   Task<Status> end_leases();
   std::size_t bytes() const { return bytes_; }
@@ -109,13 +111,17 @@ class BufferedEntries {
   std::map<std::uint64_t, EntryPtr> entries_, waiting_;  // by number: all, and those that are not due
   std::uint64_t last_ = 0;                               // number
   std::uint64_t changes_ = 0;
-  std::size_t created_ = 0;  // entries that are neither removals nor renames
+  std::size_t created_ = 0;  // names of the entries that are neither removals nor renames
   std::size_t bytes_ = 0;    // of contents and extended attributes
   std::uint64_t losses_ = 0;
   Status loss_;          // that sync_all() has not reported
   bool timing_ = false;  // store_in_time() is running
   TaskGroup group_;
 };
+
+// The limit of a batch, which one more entry may exceed and still fit a frame. A member may add the other to it for
+// each removed file, besides its inode: its path in the trash, twice.
+inline constexpr std::size_t kEntryBatchBytes = 640 * kKiB, kRemovalBytes = kPathMax + 1 * kKiB;
 
 // The memory that an entry takes in addition to its fields of fixed size.
 std::size_t bytes_of(const Attributes& attributes, const ByteVector& content);

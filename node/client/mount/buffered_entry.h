@@ -4,8 +4,8 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
-#include <unordered_map>
 
 #include "node/client/mount/inode_table.h"
 #include "node/model/protocol/client_lease_messages.h"
@@ -27,9 +27,12 @@ struct BufferedEntry {
   std::optional<Status> result;
 
   std::optional<NameChange> change;  // or the following
+  // If the change removes a directory: that, and the removals of its last files.
+  MountedInode* removed = nullptr;
+  std::vector<NameChange> files;
 
   MountedInode* created = nullptr;
-  std::string name;
+  std::string name, link;  // the latter is a second name, or empty
   std::uint64_t seed = 0, replaces = 0;
   // A file's provisional inode. Only the inode number in its id is final; its version is below any of the cluster.
   Inode inode;
@@ -47,9 +50,12 @@ struct CoveredFile {
 struct DirectoryLease {
   enum class State : std::uint8_t { acquiring, held, returning };
   State state = State::acquiring;
-  bool exclusive = false;  // it covers files, too
-  Instant used{};          // when it was last asked for, or a name was changed in or below it
-  Instant granted{};       // since then, no other client has changed its names
+  bool exclusive = false;    // it covers files, too
+  bool removable = false;    // the removal of the directory itself may be buffered
+  bool in_tree = false;      // a program seems to be removing a tree that contains the directory
+  std::size_t removals = 0;  // of names, under this lease
+  Instant used{};            // when it was last asked for, or a name was changed in or below it
+  Instant granted{};         // since then, no other client has changed its names
   Id hold;
   Instant confirmed{};           // when the last request was sent that has found it
   std::optional<Instant> ended;  // since then, no names are changed. It is returned when all is stored
@@ -59,17 +65,26 @@ struct DirectoryLease {
   FileTime stored_modified = 0;  // the time of modification that the cluster has
 
   // Each name is in one of these. The former is as the buffered removals and renames leave it; null: not covered.
-  std::unordered_map<std::string, std::unique_ptr<CoveredFile>> stored;
+  std::map<std::string, std::unique_ptr<CoveredFile>> stored;
   std::map<std::string, MountedInode*> buffered;
+  // Of the subdirectories whose removals are not stored. They are not given anew before: another client that has
+  // followed such a name waits for the former directory, and then finds none.
+  std::set<std::string> vacating;
   std::size_t stored_bytes = 0;  // that `stored` has taken at most
 
   // By their numbers: all that is not stored, what is not due, and what is due and not sent.
   std::map<std::uint64_t, std::shared_ptr<BufferedEntry>> pending, waiting, due;
-  std::uint64_t barrier = 0;  // the number of the last one
+  std::uint64_t barrier = 0;               // the number of the last one
+  std::shared_ptr<BufferedEntry> removal;  // of the directory, in its parent. It ends this lease when it is stored
   bool storing = false;
   std::uint64_t failures = 0;     // attempts to store its entries, or the directory itself
   Error failure{Code::internal};  // the last one
   std::list<MountedInode*>::iterator place;
 };
+
+// The stored entries are not what programs have made of them.
+inline bool has_buffered_changes(const MountedInode& directory) {
+  return directory.buffered || (directory.lease && (!directory.lease->pending.empty() || directory.lease->removal));
+}
 
 }  // namespace vnetfs::node

@@ -22,14 +22,14 @@ void ClosedFiles::add(const Id& directory, std::string name, LookedUp known) {
   while (bytes_ > kClosedBytesMax) remove(std::prev(order_.end()));
 }
 
-std::optional<LookedUp> ClosedFiles::take(const MountedInode& inode, std::uint64_t version) {
+std::optional<LookedUp> ClosedFiles::take(const MountedInode& inode, const Inode& now) {
   auto found = files_.find(inode.id);
   if (found == files_.end()) return std::nullopt;
   const Closed& closed = *found->second;
   const MountedName* name = inode.names;
   const bool named = name != nullptr && name->name == closed.name && name->directory->id == closed.directory;
   std::optional<LookedUp> known;
-  if (named && closed.known.inode.version == version) known = std::move(found->second->known);
+  if (named && is_same_version(closed.known.inode, now)) known = std::move(found->second->known);
   remove(found->second);
   return known;
 }

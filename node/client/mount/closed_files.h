@@ -12,14 +12,19 @@
 
 namespace vnetfs::node {
 
+// A rename changes only the time.
+inline bool is_same_version(const Inode& one, const Inode& other) {
+  return one.version == other.version && one.attributes.changed == other.attributes.changed;
+}
+
 class ClosedFiles {
  public:
   explicit ClosedFiles(Env& env) : env_(env) {}
 
   void add(const Id& directory, std::string name, LookedUp known);
   bool contains(const Id& file) const { return files_.contains(file); }
-  // Removes and returns it, if it has this version and still the same name, which its handle contains.
-  std::optional<LookedUp> take(const MountedInode& inode, std::uint64_t version);
+  // Removes and returns it, if it is as `now` and still has the same name, which its handle contains.
+  std::optional<LookedUp> take(const MountedInode& inode, const Inode& now);
   // Frees the memory of those that were added long ago.
   void remove_old();
 

@@ -37,11 +37,6 @@ constexpr Duration kKernelCacheMax = seconds(2);
 constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
 constexpr Duration kIdle = kDirectoryCacheTtl;
 
-// The stored entries are not what programs have made of them.
-bool has_buffered_changes(const MountedInode& directory) {
-  return directory.buffered || (directory.lease && !directory.lease->pending.empty());
-}
-
 bool is_worth_reading(const MountedInode& directory, std::size_t names) {
   return names <= kNamesAlwaysRead + kNamesForMiss * directory.misses;
 }

@@ -45,7 +45,7 @@ class DirectoryCache {
   Task<void> expire(MountedInode& inode);
 
   // A request was necessary because the directory is not cached. After several of them, it is read as a whole.
-  enum class Miss : unsigned { look_up = 1, listing = 7 };
+  enum class Miss : unsigned { look_up = 1, listing = 7, below_lease = 8 };
   void missed(MountedInode& directory, Miss what);
   // Notes that a request was necessary because the attributes of the inode are not cached. A file with a record of its
   // own is kept by itself.

@@ -17,6 +17,10 @@ constexpr std::size_t kLeasedNamesMax = 130'000, kStoredBytesMax = 128 * kMiB, k
 constexpr Duration kLeasedAgain = seconds(1), kAskedAgain = seconds(30);
 // A lease is worth reading so many names for each request that it would have saved so far.
 constexpr unsigned kNamesForRequest = 1000;
+// After so many look-ups of its files, it is worth covering them.
+constexpr unsigned kLookUpsCovered = 4;
+// While a tree is removed: so many subdirectories are leased ahead, among so many of the next names.
+constexpr std::size_t kDirectoriesAhead = 8, kNamesAhead = 256;
 // Programs wait for each page of a lease, or for a request under it, for this time. Then they go on without it.
 constexpr Duration kReadyAwaited = milliseconds(250);
 
@@ -71,8 +75,27 @@ const Inode* DirectoryLeases::covered(const MountedInode& file) const {
 
 void DirectoryLeases::uncover(MountedInode& directory, const std::string& name) {
   if (!directory.lease) return;
-  if (const auto found = directory.lease->stored.find(name); found != directory.lease->stored.end())
-    found->second.reset();
+  const auto found = directory.lease->stored.find(name);
+  if (found == directory.lease->stored.end() || !found->second) return;
+  if (found->second->inode.type != FileType::directory) found->second.reset();
+}
+
+void DirectoryLeases::uncover(const MountedInode& file) {
+  for (const MountedName* name = file.names; name != nullptr; name = name->next) uncover(*name->directory, name->name);
+}
+
+DirectoryCache::DirectoryPtr DirectoryLeases::listing(const MountedInode& directory) const {
+  if (!is_held(directory) || !directory.lease->exclusive || !directory.lease->buffered.empty()) return nullptr;
+  // A program may want only the first names.
+  if (directory.lease->stored.size() > kNamesForRequest) return nullptr;
+  std::vector<ListedInode> entries;
+  for (const auto& [name, file] : directory.lease->stored) {
+    if (!file) return nullptr;
+    entries.push_back({name, file->inode});
+  }
+  auto listed = std::make_shared<CachedDirectory>();
+  listed->append(entries);
+  return listed;
 }
 
 bool DirectoryLeases::is_full() const { return leased_.size() + ending_.size() >= kLeasedDirectoriesMax; }
@@ -82,25 +105,79 @@ Task<Status> DirectoryLeases::prepare(MountedInode& directory, const MountedInod
   // A program that alternates between writing a file and removing it, such as a journal, must not block other files.
   const bool removed_before = std::exchange(removed_last_, losing != nullptr);
   const bool never_opened = losing != nullptr && !losing->directory() && losing->cached == chunker::Etag();
-  const bool exclusive = never_opened || (removed_last_ && removed_before);
+  const Streak& look_ups = directory.file_look_ups;
+  const bool reads_others = look_ups.count >= kLookUpsCovered && now < look_ups.last + kDirectoryIdle;
+  if (losing != nullptr) directory.file_look_ups = Streak();
+  const bool exclusive = never_opened || (removed_last_ && (removed_before || reads_others));
   if (options_.lease_after == 0 || changes_.add(now, kDirectoryIdle) < options_.lease_after) co_return Status();
   const DirectoryLease* lease = directory.lease.get();
   if (lease != nullptr && (lease->exclusive || !exclusive || !is_open(directory))) co_return Status();
   // Replacing a lease costs a request more than acquiring one.
   const std::size_t cost =
       lease != nullptr ? 1 + lease->stored.size() / kNamesForRequest : directory.names_seen / kNamesForRequest;
-  if (directory.changes.add(now, kDirectoryIdle) <= cost || now < directory.lease_after) co_return Status();
+  const std::size_t saved = directory.changes.add(now, kDirectoryIdle) + (exclusive && reads_others ? 1 : 0);
+  if (saved <= cost || now < directory.lease_after) co_return Status();
   CO_RETURN_IF_ERROR(co_await await_end(directory));
-  begin_acquiring(directory, exclusive);
+  begin_acquiring(directory, exclusive ? Purpose::files : Purpose::names);
   co_return Status();
 }
 
-void DirectoryLeases::begin_acquiring(MountedInode& directory, bool exclusive) {
+void DirectoryLeases::replace_read_lease(MountedInode& directory) {
+  const bool small = directory.names_seen < kNamesForRequest;
+  if (options_.lease_after > 0 && small && env_.now() >= directory.lease_after)
+    begin_acquiring(directory, Purpose::names);
+}
+
+void DirectoryLeases::note_look_up(MountedInode& directory) { directory.file_look_ups.add(env_.now(), kDirectoryIdle); }
+
+// Programs remove the entries of a tree in the order in which they have listed them.
+void DirectoryLeases::note_rmdir(MountedInode& directory, const std::string& name) {
+  if (!is_open(directory)) return;
+  DirectoryLease& lease = *directory.lease;
+  const bool first = lease.stored.empty() || name < lease.stored.begin()->first;
+  lease.in_tree = first && (lease.removals++ > 0 || lease.in_tree);
+  acquire_ahead(directory);
+}
+
+void DirectoryLeases::acquire_ahead(MountedInode& directory) {
+  if (!is_open(directory) || !directory.lease->in_tree) return;
+  if (acquire_below(directory) >= kDirectoriesAhead / 2 || directory.names == nullptr) return;
+  MountedInode& parent = *directory.names->directory;
+  if (!is_open(parent)) return;
+  const auto next = parent.lease->stored.upper_bound(directory.names->name);
+  if (next == parent.lease->stored.end()) return;
+  if (MountedInode* sibling = table_.find(parent, next->first)) acquire_below(*sibling);
+}
+
+std::size_t DirectoryLeases::acquire_below(MountedInode& directory) {
+  if (!is_open(directory) || !directory.lease->in_tree) return 0;
+  std::vector<std::string> names;
+  std::size_t passed = 0;
+  for (const auto& [name, file] : directory.lease->stored) {
+    if (++passed > kNamesAhead || names.size() == kDirectoriesAhead) break;
+    if (file && file->inode.type == FileType::directory) names.push_back(name);
+  }
+  for (const std::string& name : names) {
+    const Inode* listed = subdirectory(directory, name);
+    if (listed == nullptr) break;
+    MountedInode* below = table_.find(listed->id);
+    if (below != nullptr && (below->lease || env_.now() < below->lease_after)) continue;
+    if (below != nullptr) table_.add(directory, name, *below);
+    if (below == nullptr) below = &table_.add(directory, name, *listed);
+    const InodePin stays(table_, *below);
+    below->named_at = env_.now();
+    begin_acquiring(*below, Purpose::tree);
+  }
+  return names.size();
+}
+
+void DirectoryLeases::begin_acquiring(MountedInode& directory, Purpose purpose) {
   if (directory.lease || directory.name_requests > 0 || directory.names_seen >= kLeasedNamesMax) return;
   if (is_full() || group_.cancelled()) return;
   DirectoryLease& lease = add(directory);
   lease.hold = env_.random().id();
-  lease.exclusive = exclusive;
+  lease.exclusive = purpose != Purpose::names;
+  lease.in_tree = purpose == Purpose::tree;
   group_.spawn(acquire(directory));
   limit();
 }
@@ -128,7 +205,8 @@ DirectoryLease& DirectoryLeases::add(MountedInode& directory) {
 
 void DirectoryLeases::remove(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
-  CHECK_MSG(lease.pending.empty() && !directory.buffered, "a lease ends after its entries are stored or lost");
+  CHECK_MSG(lease.pending.empty() && !directory.buffered && !lease.removal,
+            "a lease ends after its entries are stored or lost");
   (lease.ended ? ending_ : leased_).erase(lease.place);
   decrease(stored_bytes_, lease.stored_bytes);
   if (lease.granted != Instant()) directory.names_seen = static_cast<unsigned>(lease.stored.size());
@@ -152,17 +230,34 @@ void DirectoryLeases::note_stored(MountedInode& directory, std::string name, std
   if (lease.stored.size() >= kLeasedNamesMax || stored_bytes_ >= kStoredBytesMax) end(directory);
 }
 
-Task<void> DirectoryLeases::acquire(MountedInode& directory) {
-  DirectoryLease& lease = *directory.lease;
-  MountClient::Request<net::LeaseDirectoryResponse> request = [this, &directory, &lease](std::string path) {
+Task<Result<net::LeaseDirectoryResponse>> DirectoryLeases::request(MountedInode& directory) {
+  const DirectoryLease& lease = *directory.lease;
+  MountClient::Request<net::LeaseDirectoryResponse> send = [this, &directory, &lease](std::string path) {
     return leases_.acquire_directory(directory.id,
                                      {.directory = std::move(path), .hold = lease.hold, .exclusive = lease.exclusive});
   };
   co_await directories_.stop_reading(directory.id);
-  auto granted = co_await client_.at<net::LeaseDirectoryResponse>(directory, std::move(request));
+  if (!lease.in_tree || directory.names == nullptr) co_return co_await client_.at(directory, std::move(send));
+  // That saves the look-up of its handle.
+  MountedInode& parent = *directory.names->directory;
+  const InodePin stays(table_, parent);
+  auto granted = co_await client_.in(parent, directory.names->name, std::move(send));
+  if (!granted.ok()) co_return granted;
+  if (granted->inode.id == directory.id) {
+    directory.handle_until = parent.handle_until;
+    co_return granted;
+  }
+  // The lease on the other one is returned when it is recalled.
+  leases_.forget(directory.id);
+  co_return Code::in_use;
+}
+
+Task<void> DirectoryLeases::acquire(MountedInode& directory) {
+  DirectoryLease& lease = *directory.lease;
+  auto granted = co_await request(directory);
   if (!granted.ok()) {
     const bool soon = granted.is(Code::in_use) || may_succeed(granted.error());
-    directory.lease_after = env_.now() + (soon ? kLeasedAgain : kAskedAgain);
+    if (!lease.in_tree) directory.lease_after = env_.now() + (soon ? kLeasedAgain : kAskedAgain);
     co_return remove(directory);
   }
   std::string handle = granted->handle;
@@ -192,6 +287,10 @@ Task<Status> DirectoryLeases::read_names(MountedInode& directory, net::LeaseDire
   lease.inode = std::move(page.inode);
   lease.stored_modified = lease.inode.attributes.modified;
   lease.defaults = page.defaults;
+  lease.removable = page.removable;
+  directory.mode = lease.inode.attributes.mode;
+  directory.uid = lease.inode.attributes.uid;
+  directory.gid = lease.inode.attributes.gid;
   net::LeaseDirectoryRequest request{.directory = directory.handle, .hold = lease.hold, .exclusive = lease.exclusive};
   while (true) {
     if (!page.names.empty()) request.after = page.names.back().name;
@@ -251,7 +350,7 @@ void DirectoryLeases::end_all() {
 
 void DirectoryLeases::return_if_done(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
-  const bool stored = !directory.buffered && lease.pending.empty() && !lease.storing;
+  const bool stored = !directory.buffered && lease.pending.empty() && !lease.storing && !lease.removal;
   if (!lease.ended || !stored || lease.state != DirectoryLease::State::held || group_.cancelled()) return;
   lease.state = DirectoryLease::State::returning;
   group_.spawn(return_lease(directory));

@@ -33,19 +33,32 @@ class DirectoryLeases {
   // True if a lease shows the present state of the directory.
   bool is_held(const MountedInode& directory) const;
   // The same, and its names may be changed.
-  bool is_open(const MountedInode& directory) const { return is_held(directory) && !directory.lease->ended; }
+  bool is_open(const MountedInode& directory) const {
+    return is_held(directory) && !directory.lease->ended && !directory.lease->removal;
+  }
   // Null unless a lease covers the stored file. Valid until the caller waits for anything.
   const CoveredFile* covered(const MountedInode& directory, const std::string& name) const;
   const Inode* covered(const MountedInode& file) const;
   // The same for a subdirectory, of which it covers only id and type.
   const Inode* subdirectory(const MountedInode& directory, const std::string& name) const;
-  // A request may change the file with this name.
+  // The entries of the directory. Null unless a lease shows them all; of subdirectories it has only id and type.
+  DirectoryCache::DirectoryPtr listing(const MountedInode& directory) const;
+  // A request may change the file with this name, or this file.
   void uncover(MountedInode& directory, const std::string& name);
+  void uncover(const MountedInode& file);
   bool is_full() const;
 
   // Before a change of names: begins to acquire a lease if that is likely to pay. `losing`: the inode whose stored name
   // is removed or replaced, if any. That can be buffered only if the lease covers files.
   Task<Status> prepare(MountedInode& directory, const MountedInode* losing);
+  // A request has changed a directory that was cached, so programs will go on to look names up in it.
+  void replace_read_lease(MountedInode& directory);
+  // A request was necessary to find a file that an exclusive lease would cover.
+  void note_look_up(MountedInode& directory);
+  // A program has removed this subdirectory, or lists the directory. If it seems to remove a tree, the subdirectories
+  // that come next get their leases meanwhile.
+  void note_rmdir(MountedInode& directory, const std::string& name);
+  void acquire_ahead(MountedInode& directory);
   // Waits for a short time while the lease is being acquired, or a request is changing the names.
   Task<Status> await_ready(MountedInode& directory);
   // Gives a buffered directory a lease with the hold and the defaults of the lease above it.
@@ -76,9 +89,13 @@ class DirectoryLeases {
  private:
   const CoveredFile* find(const MountedInode& directory, const std::string& name) const;
   DirectoryLease& add(MountedInode& directory);
-  void begin_acquiring(MountedInode& directory, bool exclusive);
+  // For the first subdirectories of a tree that is being removed. Returns how many it has found.
+  std::size_t acquire_below(MountedInode& directory);
+  enum class Purpose { names, files, tree };  // the last two need an exclusive lease
+  void begin_acquiring(MountedInode& directory, Purpose purpose);
   Task<Status> await_end(MountedInode& directory);
   Task<void> acquire(MountedInode& directory);
+  Task<Result<net::LeaseDirectoryResponse>> request(MountedInode& directory);
   // Takes the first page, and reads the others.
   Task<Status> read_names(MountedInode& directory, net::LeaseDirectoryResponse page);
   Task<void> return_lease(MountedInode& directory);

@@ -55,8 +55,12 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
 
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
   if (position == 0) {
-    co_await directories_.prepare_listing(directory_);
-    cached_ = directories_.find(directory_.id);
+    cached_ = entries_.leases().listing(directory_);
+    entries_.leases().acquire_ahead(directory_);
+    if (!cached_) {
+      co_await directories_.prepare_listing(directory_);
+      cached_ = directories_.find(directory_.id);
+    }
     names_.clear();
     ends_.clear();
     page_ = DetailedListing();

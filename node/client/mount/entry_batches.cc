@@ -15,11 +15,7 @@ namespace vnetfs::node {
 
 namespace {
 
-// With one more entry, a request and its response fit a frame.
-constexpr std::size_t kEntryBatchBytes = 640 * kKiB;
 constexpr Duration kEntriesAgain = milliseconds(200), kEntriesAgainIfFull = seconds(1);
-// What a member may add for a removed file, besides its inode: its path in the trash, twice.
-constexpr std::size_t kRemovalBytes = kPathMax + 1 * kKiB;
 // What a chunk may add to the request or to the batch: its receipts, or its record and a reference.
 constexpr std::size_t kEntryChunkBytes = 4 * kKiB;
 
@@ -28,6 +24,13 @@ void note_failure(DirectoryLease& lease, const Error& error) {
   lease.failure = error;
   for (const auto& [name, inode] : lease.buffered)
     if (inode->lease) note_failure(*inode->lease, error);
+  for (const auto& [number, entry] : lease.pending)
+    if (entry->removed != nullptr) note_failure(*entry->removed->lease, error);
+}
+
+// The share of a batch that it takes (op::ChangeEntries::kMax).
+std::size_t weight_of(const BufferedEntry& entry) {
+  return entry.removed != nullptr ? DirectoryRemoval::kOwnWeight + entry.files.size() : 1;
 }
 
 bool concerns(const BufferedEntry& entry, const std::string& name) {
@@ -84,6 +87,7 @@ void BufferedEntries::make_due(Instant until, Instant open_until) {
 
 void BufferedEntries::make_all_due(MountedInode& directory) {
   make_due(directory.buffered);
+  make_due(directory.lease->removal);
   while (!directory.lease->waiting.empty()) make_due(directory.lease->waiting.begin()->second);
 }
 
@@ -128,15 +132,17 @@ Task<Status> BufferedEntries::store(MountedInode& inode) {
   co_return co_await await(inode.buffered);
 }
 
-Task<Status> BufferedEntries::release_name(MountedInode& directory, std::string name) {
-  leases_.uncover(directory, name);
-  if (!directory.lease || !directory.lease->pending.contains(directory.lease->barrier)) co_return Status();
+Task<Status> BufferedEntries::release_name(MountedInode& directory, std::string name, NameUse use) {
+  if (use == NameUse::change) leases_.uncover(directory, name);
+  if (!directory.lease) co_return Status();
   std::map<std::uint64_t, EntryPtr> earlier;
-  for (const auto& [number, entry] : directory.lease->pending)
-    if (entry->is_barrier() && concerns(*entry, name)) earlier.emplace(number, entry);
+  if (const EntryPtr& removal = directory.lease->removal) earlier.emplace(removal->number, removal);
+  if (directory.lease->pending.contains(directory.lease->barrier))
+    for (const auto& [number, entry] : directory.lease->pending)
+      if (entry->is_barrier() && concerns(*entry, name)) earlier.emplace(number, entry);
   for (const auto& [number, entry] : earlier) make_due(entry);
   CO_RETURN_IF_ERROR(co_await await_all(std::move(earlier)));
-  leases_.uncover(directory, name);
+  if (use == NameUse::change) leases_.uncover(directory, name);
   co_return Status();
 }
 
@@ -167,6 +173,7 @@ Task<Status> BufferedEntries::store_in(MountedInode& directory) {
   if (!directory.lease) co_return Status();
   make_all_due(directory);
   std::map<std::uint64_t, EntryPtr> all = directory.lease->pending;
+  if (const EntryPtr& removal = directory.lease->removal) all.emplace(removal->number, removal);
   CO_RETURN_IF_ERROR(co_await store(directory));
   co_return co_await await_all(std::move(all));
 }
@@ -182,29 +189,6 @@ Task<Status> BufferedEntries::sync_all() {
   co_return std::exchange(loss_, Status());
 }
 
-std::vector<NameChange> BufferedEntries::begin_removals(MountedInode& directory) {
-  if (!leases_.is_open(directory) || directory.buffered) return {};
-  DirectoryLease& lease = *directory.lease;
-  if (lease.storing || !lease.stored.empty() || lease.pending.size() > op::ChangeEntries::kMax) return {};
-  std::vector<NameChange> removals;
-  std::size_t bytes = 0;
-  for (const auto& [number, entry] : lease.pending) {
-    bytes += entry->removed_bytes + kRemovalBytes;
-    if (!entry->change || !entry->change->to.empty() || bytes > kEntryBatchBytes) return {};
-    removals.push_back(*entry->change);
-  }
-  lease.storing = !removals.empty();
-  return removals;
-}
-
-void BufferedEntries::end_removals(MountedInode& directory, bool stored) {
-  DirectoryLease& lease = *directory.lease;
-  while (stored && !lease.pending.empty()) remove(lease.pending.begin()->second, Status());
-  lease.storing = false;
-  begin_storing(directory);
-  leases_.return_if_done(directory);
-}
-
 void BufferedEntries::begin_storing(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
   if (directory.buffered || lease.storing || lease.due.empty() || group_.cancelled()) return;
@@ -216,17 +200,23 @@ op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vect
                                               EntryChunks& chunks) {
   DirectoryLease& lease = *directory.lease;
   op::ChangeEntries request;
-  std::size_t bytes = 0;
+  std::size_t bytes = 0, weight = 0;
   std::set<std::string_view> changed;
-  while (!lease.due.empty() && batch.size() < op::ChangeEntries::kMax && bytes < kEntryBatchBytes &&
-         add_names(changed, *lease.due.begin()->second)) {
+  auto fits = [&](const BufferedEntry& next) {
+    const bool has_room = bytes + (next.removed != nullptr ? next.removed_bytes : 0) <= kEntryBatchBytes;
+    return has_room && weight + weight_of(next) <= op::ChangeEntries::kMax && add_names(changed, next);
+  };
+  while (!lease.due.empty() && fits(*lease.due.begin()->second)) {
     BufferedEntry& buffered = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
     buffered.sent = env_.now();
     if (buffered.is_barrier()) bytes += buffered.removed_bytes + kRemovalBytes;
-    if (buffered.change) {
+    weight += weight_of(buffered);
+    if (const MountedInode* removed = buffered.removed) {
+      request.directories.push_back({buffered.change->name, removed->id, removed->lease->hold, buffered.files});
+    } else if (buffered.change) {
       request.changes.push_back(*buffered.change);
-      continue;
     }
+    if (buffered.change) continue;
     MountedInode& inode = *buffered.created;
     buffered.leased = inode.type == FileType::regular && inode.file && inode.file->is_being_written();
     NewEntry entry{.name = buffered.name,
@@ -235,7 +225,8 @@ op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vect
                    .attributes = inode_of(inode).attributes,
                    .device = buffered.inode.device.value_or(0),
                    .leased = buffered.leased,
-                   .replaces = buffered.replaces};
+                   .replaces = buffered.replaces,
+                   .link = buffered.link};
     if (inode.type == FileType::regular && buffered.content.size() > lease.defaults.inline_max) {
       chunks.add(request.entries.size(), buffered.content);
       bytes += kEntryChunkBytes;
@@ -295,8 +286,9 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
     if (group_.cancelled()) co_return;
     const bool go_on = added.ok() && added->go_on;
     if (go_on && !lease.ended) lease.confirmed = sent;
-    const Error why =
-        added.ok() ? Error(Code::exists, "the write lease was lost, and the name is in use") : added.error();
+    const Error why = added.ok()
+                          ? Error(Code::exists, "another client has taken a name, or changed a file or directory")
+                          : added.error();
     const std::uint64_t losses = losses_;
     if (added.ok() && added->lost > 0) note_loss(directory, added->lost, why);
     std::size_t index = 0;
@@ -338,9 +330,11 @@ void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, Instant
   const bool leased = inode.buffered->leased;
   std::optional<Inode> covered;
   // After a repeated request its version is not known.
-  if (directory.lease->exclusive && !leased && !inode.directory() && added.version != 0) covered = stored;
-  std::string name = inode.buffered->name;
+  if (directory.lease->exclusive && !leased && stored.links == 1 && added.version != 0)
+    covered = inode.directory() ? Inode{.id = added.id, .type = FileType::directory} : stored;
+  std::string name = inode.buffered->name, link = inode.buffered->link;
   remove(inode.buffered, Status());
+  if (!link.empty()) leases_.note_stored(directory, std::move(link), std::nullopt);
   leases_.note_stored(directory, std::move(name), std::move(covered));
   inode.named_at = env_.now();
   if (leased || inode.directory()) held_.inherit(inode.id, directory.id);
@@ -368,7 +362,8 @@ void BufferedEntries::give_up(EntryPtr entry, const Error& why) {
   MountedInode& inode = *entry->created;
   const InodePin stays(table_, inode);
   while (inode.lease && !inode.lease->pending.empty()) give_up(inode.lease->pending.begin()->second, why);
-  if (table_.find(directory, entry->name) == &inode) table_.remove(directory, entry->name);
+  for (const std::string& name : {entry->name, entry->link})
+    if (table_.find(directory, name) == &inode) table_.remove(directory, name);
   if (inode.file) {
     ++inode.file->losses;
     inode.file->loss = why;
@@ -382,10 +377,16 @@ void BufferedEntries::remove(EntryPtr entry, Status result) {
   for (auto* entries : {&entries_, &waiting_, &lease.pending, &lease.waiting, &lease.due})
     entries->erase(entry->number);
   entry->result = std::move(result);
+  if (MountedInode* removed = std::exchange(entry->removed, nullptr)) {
+    lease.vacating.erase(entry->change->name);
+    removed->lease->removal.reset();
+    if (entry->result->ok()) leases_.forget(*removed);
+    leases_.distrust(*removed);
+    leases_.return_if_done(*removed);
+  }
   if (entry->change) return;
   MountedInode& inode = *std::exchange(entry->created, nullptr);
-  lease.buffered.erase(entry->name);
-  decrease(created_);
+  decrease(created_, lease.buffered.erase(entry->name) + lease.buffered.erase(entry->link));
   decrease(bytes_, bytes_of(inode_of(inode).attributes, entry->content));
   entry->content = ByteVector();
   inode.buffered.reset();

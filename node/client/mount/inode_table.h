@@ -70,7 +70,7 @@ struct MountedInode {
   unsigned misses = 0, refusals = 0;  // the latter in a row
   unsigned names_seen = 0;            // how many it had when they were last listed, or a guess
   // What decides when a directory gets a write lease (directory_leases.h), and a file one on its locks (lock_leases.h).
-  Streak changes, lockings;
+  Streak changes, file_look_ups, lockings;
   Instant lease_after{};
   unsigned new_files_synced = 1;  // how often the last file was that programs have created and synced in it
   unsigned name_requests = 0;     // in progress, that change the names in it (name_request.h)

@@ -107,7 +107,12 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
   }
   if (inode.directory()) MountClient::note_handle(inode, std::move(found->handle), asked);
   // Its attributes are cached with its own entries.
-  if (cached || (inode.directory() && directory.lease)) directories_.missed(inode);
+  if (inode.directory() && directory.lease) {
+    directories_.missed(inode, DirectoryCache::Miss::below_lease);
+  } else if (cached) {
+    directories_.missed(inode);
+  }
+  if (!inode.directory() && !inode.file && found->inode.links == 1) entries_.leases().note_look_up(directory);
   co_return entry;
 }
 
@@ -141,6 +146,10 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
   MountedInode* unread = directories_.is_walking() ? find_unread(directory, name) : nullptr;
   const InodePin stays(table_, unread != nullptr ? *unread : directory);
   if (unread != nullptr) co_await directories_.read_expected(*unread);
+  if (MountedInode* next = table_.find(directory, name); next != nullptr && next->lease && next->lease->in_tree) {
+    const InodePin awaited(table_, *next);
+    CO_RETURN_IF_ERROR(co_await entries_.leases().await_ready(*next));
+  }
   Result<Entry> entry = Code::unsupported;
   MountedInode* leased = find_leased(directory, name);
   if (leased != nullptr) {
@@ -235,8 +244,9 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     if (buffered.ok()) co_return tell(directory, name, created = **buffered);
     if (!buffered.is(Code::unsupported)) co_return buffered.error();
   }
-  NameRequest names(env_, client_, entries_, directory);
-  CO_RETURN_IF_ERROR(co_await names.begin());
+  const bool cached = directories_.find(directory.id) != nullptr;
+  std::optional<NameRequest> names(std::in_place, env_, client_, entries_, directory);
+  CO_RETURN_IF_ERROR(co_await names->begin());
   Change change = client_.names().change(client_.timeout());
   const Id provisional = env_.random().id();
   Result<WriteLease> lease = Code::unsupported;
@@ -248,6 +258,8 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
   if (lease.ok() && answer.ok() && (known == nullptr || !known->file)) leases_.inherit(answer->id, provisional);
   leases_.forget(provisional);
   CO_ASSIGN_OR_RETURN(created, std::move(answer));
+  names.reset();
+  if (cached) entries_.leases().replace_read_lease(directory);
   if (!has_attributes(created)) {
     created.type = made.type;
     created.attributes = attributes_of(directory, made);
@@ -300,8 +312,7 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
 
 std::optional<Inode> Mount::leased_inode(const MountedInode& inode) {
   if (const Inode* buffered = entries_.inode(inode)) return *buffered;
-  if (const Inode* covered = entries_.leases().covered(inode)) return *covered;
-  return directories_.inode(inode);
+  return files_.leased_inode(inode);
 }
 
 Task<Result<Inode>> Mount::request_inode(MountedInode& inode) {

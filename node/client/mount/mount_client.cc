@@ -71,7 +71,11 @@ Task<Status> MountClient::find_root() {
 
 Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content,
                                             std::optional<KnownContent> known) {
-  auto found = co_await in(directory, name, asking(table_.find(directory, name), content, known));
+  const MountedInode* expected = table_.find(directory, name);
+  // A store that is in progress may go on with the handle of the response.
+  const NameUse use =
+      expected != nullptr && expected->file && expected->file->unsaved() ? NameUse::change : NameUse::read;
+  auto found = co_await in(directory, name, asking(expected, content, known), use);
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
   co_return found;
 }
@@ -118,7 +122,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content, std:
 
 Task<Result<DetailedListing>> MountClient::list(MountedInode& directory, std::string after, std::uint32_t max) {
   Request<DetailedListing> send = [&](std::string path) {
-    return files_.call<net::ListFiles>({std::move(path), after, max, own_lease(&directory)}, true, timeout());
+    return files_.call<net::ListFiles>({std::move(path), after, max, own_lease(&directory), false}, true, timeout());
   };
   co_return co_await at(directory, std::move(send));
 }
@@ -154,9 +158,9 @@ Task<Result<std::string>> MountClient::name_of(MountedInode& inode) {
   co_return co_await path_in(*inode.names->directory, inode.names->name);
 }
 
-Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::string name) {
+Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::string name, NameUse use) {
   CO_ASSIGN_OR_RETURN(std::string path, co_await path_of(directory));
-  if (directory.lease) CO_RETURN_IF_ERROR(co_await release_name(directory, name));
+  if (directory.lease) CO_RETURN_IF_ERROR(co_await release_name(directory, name, use));
   co_return std::move(path) + '/' + name;
 }
 

@@ -26,6 +26,9 @@ struct LookedUp {
   std::optional<Patches> edits;  // in place of `content`: the changes since the content that was known
 };
 
+// What a request may do to the file that has a name.
+enum class NameUse { read, change };
+
 class MountClient {
  public:
   // `root`: the path of the directory that is mounted.
@@ -35,7 +38,7 @@ class MountClient {
   // Awaited before a request names an inode that is buffered.
   std::function<Task<Status>(MountedInode&)> store_buffered;
   // Awaited before a request has a name in a directory with a write lease, which it does not recall.
-  std::function<Task<Status>(MountedInode& directory, std::string name)> release_name;
+  std::function<Task<Status>(MountedInode& directory, std::string name, NameUse use)> release_name;
 
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
@@ -51,7 +54,7 @@ class MountClient {
   // Looks the inode up by one of its names, or by its handle if it is a directory or a pinned file.
   // `stale` when it has no name any more, or only names that this mount does not know.
   Task<Result<LookedUp>> find(MountedInode& inode, bool content, std::optional<KnownContent> known = std::nullopt);
-  // Does not recall this mount's own write lease on the directory.
+  // Recalls neither this mount's own write lease on the directory nor any on files: programs get only names and types.
   Task<Result<DetailedListing>> list(MountedInode& directory, std::string after, std::uint32_t max);
 
   // The path of the change is a name in the directory.
@@ -71,7 +74,7 @@ class MountClient {
   Task<Result<std::string>> path_of(MountedInode& inode);
   // Returns a path with a present name of the file: the handle of a pinned file may contain an old name.
   Task<Result<std::string>> name_of(MountedInode& inode);
-  Task<Result<std::string>> path_in(MountedInode& directory, std::string name);
+  Task<Result<std::string>> path_in(MountedInode& directory, std::string name, NameUse use = NameUse::change);
 
   // Calls `request` with the path of the inode, or of a name in a directory, and again if a handle had expired.
   template <class T>
@@ -79,7 +82,7 @@ class MountClient {
   template <class T>
   Task<Result<T>> at(MountedInode& inode, Request<T> request);
   template <class T>
-  Task<Result<T>> in(MountedInode& directory, std::string name, Request<T> request);
+  Task<Result<T>> in(MountedInode& directory, std::string name, Request<T> request, NameUse use = NameUse::change);
 
  private:
   // Does not recall this mount's own write lease on the inode that is `expected`, which may be null.
@@ -110,12 +113,12 @@ Task<Result<T>> MountClient::at(MountedInode& inode, Request<T> request) {
 }
 
 template <class T>
-Task<Result<T>> MountClient::in(MountedInode& directory, std::string name, Request<T> request) {
-  CO_ASSIGN_OR_RETURN(std::string path, co_await path_in(directory, name));
+Task<Result<T>> MountClient::in(MountedInode& directory, std::string name, Request<T> request, NameUse use) {
+  CO_ASSIGN_OR_RETURN(std::string path, co_await path_in(directory, name, use));
   auto result = co_await request(std::move(path));
   if (!result.is(Code::expired)) co_return result;
   directory.handle.clear();
-  CO_ASSIGN_OR_RETURN(path, co_await path_in(directory, std::move(name)));
+  CO_ASSIGN_OR_RETURN(path, co_await path_in(directory, std::move(name), use));
   co_return co_await request(std::move(path));
 }
 

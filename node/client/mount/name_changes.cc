@@ -50,11 +50,12 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
   CO_RETURN_IF_ERROR(check_writable(inode));
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
+  DirectoryCache::changes(directory);
+  if (entries_.link(inode, directory, name)) co_return *entries_.inode(inode);
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   NameRequest names(env_, client_, entries_, directory);
   CO_RETURN_IF_ERROR(co_await names.begin());
-  DirectoryCache::changes(directory);
   MountClient::Request<Inode> request = [this, &directory, &name](std::string from) {
     return client_.in<Inode>(directory, name, [this, from](std::string to) {
       return client_.names().link(from, std::move(to), client_.timeout());
@@ -98,21 +99,14 @@ Task<Result<std::optional<Inode>>> NameChanges::request(MountedInode& directory,
 
 Task<Result<std::optional<Inode>>> NameChanges::request_rmdir(MountedInode& directory, std::string name,
                                                               MountedInode& removed) {
-  while (true) {
-    NameRequest inside(env_, client_, entries_, removed);
-    op::Remove removal{RemoveWhat::directory};
-    // Otherwise the request might wait for another client's lease, and hold up the return of this one.
-    if (directory.lease && !directory.lease->ended) removal.files = inside.begin_with_removals();
-    const bool has_files = !removal.files.empty();
-    if (!has_files) CO_RETURN_IF_ERROR(co_await inside.begin());
-    FileChange change(name, std::move(removal), client_.names().change(client_.timeout()));
-    change.options.lease = entries_.leases().final_use(removed);
-    const bool ends_lease = change.options.lease.has_value();
-    auto after = co_await request(directory, std::move(change));
-    if (after.ok() && ends_lease) inside.note_removed();
-    // A failure ends the lease, so the next round stores the removals by themselves.
-    if (after.ok() || !has_files || may_succeed(after.error()) || after.is(Code::cancelled)) co_return after;
-  }
+  NameRequest inside(env_, client_, entries_, removed);
+  CO_RETURN_IF_ERROR(co_await inside.begin());
+  FileChange change(std::move(name), op::Remove{RemoveWhat::directory}, client_.names().change(client_.timeout()));
+  change.options.lease = entries_.leases().final_use(removed);
+  const bool ends_lease = change.options.lease.has_value();
+  auto after = co_await request(directory, std::move(change));
+  if (after.ok() && ends_lease && removed.lease) entries_.leases().forget(removed);
+  co_return after;
 }
 
 Task<Status> NameChanges::request_remove(MountedInode& directory, std::string name, RemoveWhat what) {
@@ -144,16 +138,27 @@ Task<Status> NameChanges::request_remove(MountedInode& directory, std::string na
 
 Task<Status> NameChanges::remove(MountedInode& directory, std::string name, RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
+  if (what == RemoveWhat::file && entries_.unlink(directory, name)) co_return Status();
   CO_RETURN_IF_ERROR(co_await entries_.store_others(directory));
-  Result<bool> buffered = false;
-  if (what == RemoveWhat::file) {
-    buffered = co_await change_buffered(directory, name, std::string(), false);
-  } else if (!entries_.is_stuck()) {
-    CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, table_.find(directory, name)));
-  }
-  if (buffered.ok() && *buffered) co_return Status();
+  Task<Result<bool>> buffering = what == RemoveWhat::file ? change_buffered(directory, name, std::string(), false)
+                                                          : rmdir_buffered(directory, name);
+  const Result<bool> buffered = co_await std::move(buffering);
   if (!buffered.ok() && !lacks_space(buffered.error())) co_return buffered.error();
-  co_return co_await request_remove(directory, std::move(name), what);
+  if (!buffered.ok() || !*buffered) CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what));
+  if (what == RemoveWhat::directory) entries_.leases().note_rmdir(directory, name);
+  co_return Status();
+}
+
+Task<Result<bool>> NameChanges::rmdir_buffered(MountedInode& directory, std::string name) {
+  MountedInode* inode = table_.find(directory, name);
+  if (inode == nullptr || entries_.is_stuck()) co_return false;
+  const InodePin stays(table_, *inode);
+  DirectoryCache::changes(directory);
+  CO_RETURN_IF_ERROR(co_await entries_.leases().prepare(directory, inode));
+  CO_ASSIGN_OR_RETURN(const bool removed, co_await entries_.remove_directory(directory, std::move(name), *inode));
+  if (!removed) co_return false;
+  CO_ASSIGN_OR_RETURN(inode->removed, co_await status_after_removal(inode));
+  co_return true;
 }
 
 Task<Result<std::optional<Inode>>> NameChanges::request_rename(MountedInode& directory, std::string name,

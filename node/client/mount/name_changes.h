@@ -22,6 +22,7 @@ class NameChanges {
  private:
   // As BufferedEntries::change_name(), in any directory.
   Task<Result<bool>> change_buffered(MountedInode& directory, std::string name, std::string to, bool may_replace);
+  Task<Result<bool>> rmdir_buffered(MountedInode& directory, std::string name);
   // Before a request that moves this name, or moves another one to it.
   Task<Status> end_lease_of(MountedInode& directory, std::string name);
   Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,

@@ -7,7 +7,6 @@ namespace vnetfs::node {
 NameRequest::~NameRequest() {
   if (!begun_) return;
   decrease(directory_.name_requests);
-  if (has_removals_) entries_.end_removals(directory_, removed_);
   if (directory_.lease) entries_.leases().distrust(directory_);
   entries_.leases().changed().notify_all();
 }
@@ -15,25 +14,12 @@ NameRequest::~NameRequest() {
 Task<Status> NameRequest::begin() {
   DirectoryLeases& leases = entries_.leases();
   Status stored = co_await leases.await_ready(directory_);
-  while (stored.ok() && directory_.lease && (directory_.buffered || !directory_.lease->pending.empty()))
-    stored = co_await entries_.store_in(directory_);
+  while (stored.ok() && has_buffered_changes(directory_)) stored = co_await entries_.store_in(directory_);
   if (directory_.lease && (!stored.ok() || !leases.is_held(directory_))) leases.distrust(directory_);
   leases.note_used(directory_);
   ++directory_.name_requests;
   begun_ = true;
   co_return stored;
-}
-
-std::vector<NameChange> NameRequest::begin_with_removals() {
-  std::vector<NameChange> removals = entries_.begin_removals(directory_);
-  begun_ = has_removals_ = !removals.empty();
-  if (begun_) ++directory_.name_requests;
-  return removals;
-}
-
-void NameRequest::note_removed() {
-  removed_ = true;
-  if (directory_.lease) entries_.leases().forget(directory_);
 }
 
 void NameRequest::note_name(const std::string& name, bool exists) {

@@ -19,11 +19,7 @@ class NameRequest {
 
   // Returns the error if the buffered entries cannot be stored. The request may be sent all the same.
   Task<Status> begin();
-  // In place of begin(), before the directory is removed: returns the buffered removals that the request is to include.
-  // If there are none, call begin().
-  std::vector<NameChange> begin_with_removals();
   // After the request has succeeded.
-  void note_removed();
   void note_name(const std::string& name, bool exists);
   // The same, if the response does not tell.
   Task<void> look_up(std::string name);
@@ -38,7 +34,6 @@ class NameRequest {
   BufferedEntries& entries_;
   MountedInode& directory_;
   bool begun_ = false;
-  bool has_removals_ = false, removed_ = false;
 };
 
 }  // namespace vnetfs::node

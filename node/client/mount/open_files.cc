@@ -88,11 +88,14 @@ void OpenFiles::note_closed(MountedInode& inode) {
   closed_.add(inode.names->directory->id, inode.names->name, std::move(known));
 }
 
+std::optional<Inode> OpenFiles::leased_inode(const MountedInode& inode) {
+  if (const Inode* covered = entries_.leases().covered(inode)) return *covered;
+  return directories_.inode(inode);
+}
+
 bool OpenFiles::is_current(MountedInode& inode) {
-  const OpenFile& file = *inode.file;
-  const std::optional<Inode> now = file.known() ? directories_.inode(inode) : std::nullopt;
-  // A rename changes only the time.
-  return now && now->version == file.inode.version && now->attributes.changed == file.inode.attributes.changed;
+  const std::optional<Inode> now = inode.file->known() ? leased_inode(inode) : std::nullopt;
+  return now && is_same_version(*now, inode.file->inode);
 }
 
 bool OpenFiles::is_buffered(MountedInode& inode) {
@@ -116,9 +119,9 @@ bool OpenFiles::is_current_to_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
   if (file.known()) return file.dropping == 0 && file.readable() && is_covered(inode);
-  const std::optional<Inode> now = closed_.contains(inode.id) ? directories_.inode(inode) : std::nullopt;
+  const std::optional<Inode> now = closed_.contains(inode.id) ? leased_inode(inode) : std::nullopt;
   if (!now) return false;
-  std::optional<LookedUp> closed = closed_.take(inode, now->version);
+  std::optional<LookedUp> closed = closed_.take(inode, *now);
   if (closed) learn(inode, std::move(*closed), env_.now());
   return closed.has_value();
 }
@@ -260,6 +263,7 @@ Task<Result<Inode>> OpenFiles::send_for(MountedInode& inode, MountClient::Reques
   if (!inode.file) co_return co_await client_.at(inode, request);
   FileUse use(*this, inode);
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  entries_.leases().uncover(inode);
   auto result = co_await request(use->handle);
   if (!(result.is(Code::not_found) || result.is(Code::expired)) || use->pinned) co_return result;
   CO_RETURN_IF_ERROR(co_await pins_.pin(use));
@@ -369,7 +373,8 @@ Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode, DropPages drop) 
   CO_RETURN_IF_ERROR(co_await validate(inode, drop));
   inode.shown = use->inode.version;
   FileStatus status = use->status();
-  if (is_current(inode) && !use->unsaved()) status.leased_until = directories_.tell(inode);
+  const bool read_leased = entries_.leases().covered(inode) == nullptr && is_current(inode);
+  if (read_leased && !use->unsaved()) status.leased_until = directories_.tell(inode);
   co_return status;
 }
 
@@ -441,6 +446,7 @@ Task<Result<std::uint64_t>> OpenFiles::copy(FileUse& from, std::uint64_t from_of
   std::string target = to->locked_handle();
   const bool whole = is_whole() && target.empty();
   if (target.empty()) target = to->handle;
+  entries_.leases().uncover(to.inode());
   const Instant asked = env_.now();
   Result<Inode> copied = Code::internal;
   if (whole) {

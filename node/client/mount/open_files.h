@@ -130,7 +130,9 @@ class OpenFiles {
   Task<Status> separate_changes(Use& use);
   // Changes were acknowledged or stored.
   void note_shown(MountedInode& inode);
-  // True if a read lease shows that what is known of the file is current.
+  // The stored inode, if a lease on its directory or a read lease shows it.
+  std::optional<Inode> leased_inode(const MountedInode& inode);
+  // True if that shows that what is known of the file is current.
   bool is_current(MountedInode& inode);
   // True if the file is what its buffered entry says; also takes that if nothing is known.
   bool is_buffered(MountedInode& inode);

@@ -286,6 +286,7 @@ Task<Status> WriteBack::send(MountedInode& inode, std::unique_ptr<EarlyUpload> e
     const bool untouched = file.lease.lost && file.inode.etag == file.lease.etag;
     if (file.lease.lost && !untouched && !file.sending_appends) co_return changed_after_lease();
     const bool leased = file.lease.in_inode.has_value();
+    entries_.leases().uncover(inode);
     Status stored;
     if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !untouched, std::move(early));
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);

@@ -129,6 +129,7 @@ Task<void> FileLeases::acquire_lease(MountedInode& inode) {
 Task<Result<Inode>> FileLeases::send(FileUse& use, LeaseUse step, Duration timeout) {
   Change change = client_.names().change(timeout);
   change.lease = step;
+  entries_.leases().uncover(use.inode());
   std::string path = use->handle;
   if (path.empty()) {
     CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(use.inode()));

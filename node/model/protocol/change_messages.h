@@ -98,9 +98,7 @@ struct Rename {
 // For a directory in `.snapshots`, deletes that snapshot.
 struct Remove {
   RemoveWhat what = RemoveWhat::file;
-  // The removals of all files in a directory, which the holder of its lease has buffered. They succeed or fail with it.
-  std::vector<NameChange> files = {};
-  VORTEX_FIELDS(what, files, kExtensions)
+  VORTEX_FIELDS(what, kExtensions)
 };
 // Removes some thousand entries of a tree. The result says whether more are left.
 struct RemoveTree {
@@ -124,11 +122,12 @@ struct Restore {
 struct ChangeEntries {
   static constexpr std::size_t kMax = 128;
   Id session, hold;
-  std::vector<NewEntry> entries;    // with different names
-  FileTime modified = 0;            // of the directory; 0: it stays
-  std::vector<NameChange> changes;  // before the entries; no name is in two of them
-  DirectTerms terms;                // of the entries with a chunk; `forgotten` as in CommitRequest
-  VORTEX_FIELDS(session, hold, entries, modified, changes, kExtensions, terms)
+  std::vector<NewEntry> entries;              // with different names
+  FileTime modified = 0;                      // of the directory; 0: it stays
+  std::vector<NameChange> changes;            // before the entries; no name is in two of them
+  DirectTerms terms;                          // of the entries with a chunk; `forgotten` as in CommitRequest
+  std::vector<DirectoryRemoval> directories;  // like the changes
+  VORTEX_FIELDS(session, hold, entries, modified, changes, kExtensions, terms, directories)
 };
 // Makes the references of a file ask for what its directory's policy says. The inode does not change.
 struct ApplyPolicy {

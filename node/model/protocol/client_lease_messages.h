@@ -109,8 +109,9 @@ struct LeaseDirectoryResponse {
   std::vector<LeasedName> names;
   bool more = false;
   NewEntryDefaults defaults;
-  std::string handle;  // of the directory; requests through it do not recall this lease
-  VORTEX_FIELDS(inode, names, more, defaults, handle)
+  std::string handle;      // of the directory; requests through it do not recall this lease
+  bool removable = false;  // with the first page: the holder may buffer the removal of the directory, once it is empty
+  VORTEX_FIELDS(inode, names, more, defaults, handle, removable)
 };
 
 // Returns when the clients of this member have stored the entries that they had buffered, or have not done so in time.

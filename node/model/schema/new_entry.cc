@@ -32,6 +32,11 @@ std::uint32_t entry_chunk_max(const FilePolicy& policy) {
 Status validate(const NewEntry& entry) {
   RETURN_IF_ERROR(check_name(entry.name));
   if (entry.name == kSnapshotsName) return Error(Code::invalid_path, "the name is reserved for snapshots");
+  if (!entry.link.empty()) {
+    RETURN_IF_ERROR(check_name(entry.link));
+    if (entry.link == kSnapshotsName || entry.type != FileType::regular)
+      return Error(Code::invalid_argument, "not a second name of a regular file");
+  }
   const std::vector<Xattr>& xattrs = entry.attributes.xattrs;
   RETURN_IF_ERROR(check_xattrs(xattrs));
   if (entry.attributes.object || entry.attributes.label)

@@ -29,7 +29,8 @@ struct NewEntry {
   std::uint64_t replaces = 0;  // the version of the file that has the name; 0: it is free
   // In place of `content`.
   std::optional<EntryChunk> chunk;
-  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased, replaces, chunk)
+  std::string link;  // a second name of a regular file, which is free; or empty
+  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased, replaces, chunk, link)
 };
 
 // Removes a stored file or symbolic link whose inode is in its entry, or renames such a file within its directory.
@@ -40,6 +41,15 @@ struct NameChange {
   std::uint64_t replaces = 0;  // as above
   FileTime at = 0;
   VORTEX_FIELDS(name, version, to, replaces, at)
+};
+// Removes a subdirectory with all its files, or nothing. Ends the client's exclusive lease on it in both cases.
+struct DirectoryRemoval {
+  // In a batch, the directory itself counts like so many files.
+  static constexpr std::size_t kOwnWeight = 4, kFilesMax = 124;
+  std::string name;
+  Id directory, hold;
+  std::vector<NameChange> files;  // removals, in the order of their names
+  VORTEX_FIELDS(name, directory, hold, files)
 };
 // Fails if no member would store it.
 Status validate(const NewEntry& entry);

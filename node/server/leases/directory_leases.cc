@@ -40,7 +40,10 @@ Task<Result<bool>> has_versions(Tree& tree, const ChangeTarget& directory, Durat
 
 // Validates the batch, and clamps its times to a range around `now`.
 Status check_batch(op::ChangeEntries& batch, FileTime now) {
-  if (batch.entries.size() + batch.changes.size() > op::ChangeEntries::kMax) return Code::too_large;
+  std::size_t weight = batch.entries.size() + batch.changes.size();
+  for (const DirectoryRemoval& removal : batch.directories)
+    weight += DirectoryRemoval::kOwnWeight + removal.files.size();
+  if (weight > op::ChangeEntries::kMax) return Code::too_large;
   auto correct = [now](FileTime& time) {
     time = std::clamp(time, now - kClientClockOff.count(), now + kClientClockOff.count());
   };
@@ -56,9 +59,13 @@ Status check_batch(op::ChangeEntries& batch, FileTime now) {
     if (!changed.insert(change.to).second) return twice;
     given.insert(change.to);
   }
+  for (const DirectoryRemoval& removal : batch.directories) {
+    RETURN_IF_ERROR(check_name(removal.name));
+    if (!changed.insert(removal.name).second) return twice;
+  }
   for (NewEntry& entry : batch.entries) {
     RETURN_IF_ERROR(validate(entry));
-    if (!given.insert(entry.name).second) return twice;
+    if (!given.insert(entry.name).second || (!entry.link.empty() && !given.insert(entry.link).second)) return twice;
     correct(entry.attributes.changed);
     correct(entry.attributes.born);
   }
@@ -164,6 +171,8 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   CO_RETURN_IF_ERROR(check_batch(request, std::max(tree.wall_now(), date_min)));
   addition.entries = std::move(request.entries);
   addition.changes = std::move(request.changes);
+  addition.directories = std::move(request.directories);
+  const std::size_t changes = addition.changes.size() + addition.directories.size();
   for (const NewEntry& entry : addition.entries)
     if (files_->throttle()) files_->throttle()->clients().received.add(entry.content.size());
   addition.salt = key_tag(caller.key);
@@ -177,7 +186,7 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
   if (!caller.may_all(Permission::write, at.path)) co_return caller.denied("write", at.path);
   addition.directory = at;
-  if (!addition.changes.empty()) {
+  if (changes > 0) {
     const std::optional<Lineage> unknown;
     // A key that may only write must not learn from the result which files there are.
     if (!caller.may(Permission::read, at.path)) co_return caller.denied("read", at.path);
@@ -190,7 +199,7 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   }
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
-  if (!addition.changes.empty() || std::ranges::any_of(addition.entries, std::identity(), &NewEntry::replaces)) {
+  if (changes > 0 || std::ranges::any_of(addition.entries, std::identity(), &NewEntry::replaces)) {
     CO_ASSIGN_OR_RETURN(directory.versioned, co_await has_versions(names.tree(), at, left()));
   }
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added,
@@ -215,7 +224,7 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
     made.path.names.push_back(addition.entries[i].name);
     entry.handle = names.handle_under_lease(caller, made, request.hold);
   }
-  buffered_.add(added.entries.size() + addition.changes.size());
+  buffered_.add(added.entries.size() + changes);
   co_return response;
 }
 

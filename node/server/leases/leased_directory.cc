@@ -1,11 +1,10 @@
 #include "node/server/leases/leased_directory.h"
 
-#include <set>
-
 #include "base/bounded_tasks.h"
 #include "dht/partition/limits.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/schema/last_batch.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/change_steps.h"
@@ -44,6 +43,16 @@ bool is_expected(const Slot& slot, std::uint64_t version, bool versioned) {
 // A directory with a lease has a single part.
 EntryLocation location_in(const Id& directory, std::string name) {
   return {.directory = directory, .name = std::move(name), .partition_key = directory};
+}
+
+// For a file that the plan creates.
+void plan_link(NamespacePlan& plan, const EntryLocation& first, const EntryLocation& second, Inode file) {
+  const ChangeTarget& by = *plan.targets().front();
+  Inode linked = file;
+  ++linked.links;
+  PlannedChange& change = plan.add(Action::link, by, second, EntryKind::linked, std::move(linked));
+  change.before = std::move(file);
+  change.from.emplace(by, first);
 }
 
 Error too_many_names() { return Error(Code::too_large, "the directory has too many names for a write lease"); }
@@ -104,8 +113,24 @@ Task<Status> LeasedDirectory::list(std::string after, net::LeaseDirectoryRespons
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load());
   if (!loaded.root.lease || !loaded.root.lease->is(lease_) || loaded.root.lease->recalled)
     co_return Error(Code::busy, "the write lease on the directory was recalled");
+  if (lease_.exclusive && after.empty()) {
+    CO_ASSIGN_OR_RETURN(into.removable, co_await is_removable(loaded));
+  }
   into.inode = directory_inode(std::move(loaded.header), std::span(&loaded.root, 1));
   co_return Status();
+}
+
+Task<Result<bool>> LeasedDirectory::is_removable(const LoadedHeader& directory) {
+  const DirectoryHeader& header = directory.header;
+  if (header.id == kRootDirectory || header.locking || !header.settings.empty() || directory.root.header == 0)
+    co_return false;
+  // Removing such a directory recalls all leases, also those of the caller.
+  if (header.name == kEscapedDirectory || header.name == kVersionsDirectory) co_return false;
+  const dht::ScanLimits one{.records = 1};
+  CO_ASSIGN_OR_RETURN(const dht::Page snapshots,
+                      co_await tree_.records().scan(header.id, begin_of(RecordKind::snapshot),
+                                                    end_of(RecordKind::snapshot), one, tx_.left()));
+  co_return snapshots.records.empty();
 }
 
 Task<Status> LeasedDirectory::read_slot(std::string name, Slot& into) {
@@ -123,6 +148,7 @@ Task<Result<LeasedDirectory::Slots>> LeasedDirectory::read_expected(const Additi
     slots.try_emplace(change.name);
     if (!change.to.empty()) slots.try_emplace(change.to);
   }
+  for (const DirectoryRemoval& removal : addition.directories) slots.try_emplace(removal.name);
   for (const NewEntry& entry : addition.entries)
     if (entry.replaces != 0) slots.try_emplace(entry.name);
   BoundedTasks reads(tree_.env().loop(), op::ChangeEntries::kMax);
@@ -154,6 +180,61 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   co_return true;
 }
 
+Task<Status> LeasedDirectory::read_subdirectory(const DirectoryRemoval& removal, const Slot& slot, Subdirectory& into) {
+  const Id& id = removal.directory;
+  if (!slot.exists() || slot.entry.kind != EntryKind::directory || slot.entry.id != id) co_return Status();
+  CO_ASSIGN_OR_RETURN(into.loaded, co_await tx_.load_header(id));
+  CO_ASSIGN_OR_RETURN(const bool removable, co_await is_removable(*into.loaded));
+  CO_ASSIGN_OR_RETURN(auto files, co_await tx_.removable_files(id));
+  auto is_named = [this](const Slot& file, const NameChange& named) {
+    return file.location.name == named.name && is_expected(file, named.version, versioned);
+  };
+  if (!removable || !files || !std::ranges::equal(*files, removal.files, is_named)) co_return Status();
+  into.files = std::move(files);
+  CO_ASSIGN_OR_RETURN(into.trash, co_await tree_.trash().target_for(id, std::nullopt, tx_.left()));
+  co_return Status();
+}
+
+Task<Status> LeasedDirectory::plan_subdirectory(NamespacePlan& plan, const Slot& slot, const Subdirectory& found,
+                                                const Tree::Trash& trash) {
+  const ChangeTarget& above = *plan.targets().front();
+  ChangeTarget target{above.caller, above.path, slot.entry.id};
+  target.path.names.push_back(slot.location.name);
+  const ChangeTarget& inside = plan.own(std::move(target));
+  plan.add_target(inside);
+  const Precondition none;
+  for (const Slot& file : *found.files)
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, Action::remove, inside, file, none, found.trash));
+  plan.remove_directory(Action::remove, above, slot, found.loaded->header, std::vector(1, found.loaded->root));
+  TrashChanges(tx_, plan).keep_directory(slot.location, found.loaded->header, trash);
+  co_return Status();
+}
+
+Task<Result<std::set<std::string>>> LeasedDirectory::plan_changes(NamespacePlan& plan, const Addition& addition,
+                                                                  Slots& slots, Added& added) {
+  std::set<std::string> vacated;
+  for (const NameChange& change : addition.changes) {
+    CO_ASSIGN_OR_RETURN(const bool applies, co_await plan_change(plan, change, addition.trash, slots));
+    if (applies) vacated.insert(change.name);
+  }
+  const std::vector<DirectoryRemoval>& removals = addition.directories;
+  std::vector<Subdirectory> found(removals.size());
+  BoundedTasks reads(tree_.env().loop(), op::ChangeEntries::kMax);
+  for (std::size_t i = 0; i < found.size(); ++i)
+    co_await reads.start(read_subdirectory(removals[i], slots.at(removals[i].name), found[i]));
+  CO_RETURN_IF_ERROR(co_await reads.join());
+  for (std::size_t i = 0; i < found.size(); ++i) {
+    const WriteLease own{.session = lease_.session, .hold = removals[i].hold};
+    if (found[i].loaded) tx_.plan_lease_end(plan, *found[i].loaded, own);
+    if (!found[i].files) continue;
+    const Slot slot = std::move(slots.extract(removals[i].name).mapped());
+    CO_RETURN_IF_ERROR(co_await plan_subdirectory(plan, slot, found[i], addition.trash));
+    vacated.insert(removals[i].name);
+  }
+  added.lost = static_cast<std::uint32_t>(addition.changes.size() + addition.directories.size() - vacated.size());
+  co_return vacated;
+}
+
 Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::executed_before(const Addition& addition, Added& added) {
   CO_ASSIGN_OR_RETURN(const auto last,
                       co_await read_stored<LastBatch>(tree_.records(), last_batch_key(id_, lease_.hold), tx_.left()));
@@ -174,9 +255,11 @@ Task<Result<LeasedDirectory::Made>> LeasedDirectory::plan_entry(NamespacePlan& p
   const ChangeTarget& by = *plan.targets().front();
   if (entry.type != FileType::directory) {
     if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
-    if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
+    const bool linked = !entry.link.empty();
+    if (inode.has_content_record()) plan.write_content(linked ? inode.id : id_, inode, entry.content);
     if (entry.chunk) CO_RETURN_IF_ERROR(co_await addition.chunks->plan(tx_, plan, inode));
-    plan.add(Action::create, by, location, EntryKind::inode, std::move(inode));
+    plan.add(Action::create, by, location, linked ? EntryKind::linked : EntryKind::inode, inode);
+    if (linked) plan_link(plan, location, location_in(id_, entry.link), std::move(inode));
     co_return made;
   }
   DirectoryHeader header{made.id, id_, made.version, std::move(inode.attributes), parent.header.salt, entry.name};
@@ -222,13 +305,9 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   plan.in_part(here);
   if (added.held) plan.require_exists(lock_hold_key(id_, lease_.hold));
   if (!added.held) plan.unleased(id_);
-  std::set<std::string> vacated;
-  added.lost = 0;
-  for (const NameChange& change : addition.changes) {
-    CO_ASSIGN_OR_RETURN(const bool applies, co_await plan_change(plan, change, addition.trash, slots));
-    if (applies) vacated.insert(change.name);
-    added.lost += !applies;
-  }
+  const auto vacated = co_await plan_changes(plan, addition, slots, added);
+  if (vacated.is(Code::stale)) co_return Outcome::again;
+  CO_RETURN_IF_ERROR(vacated);
   // A change above recalls no lease, so an inherited limit must not refuse what the client has acknowledged.
   const std::size_t inline_max = loaded.header.settings.inline_max.value_or(kInlineMax);
   std::map<std::size_t, std::size_t> planned;  // entries, by the condition that their name is free
@@ -242,16 +321,21 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
       const Tree::Trash not_kept;
       CO_RETURN_IF_ERROR(
           co_await plan_removal(tx_, plan, Action::displace, addition.directory, old->second, none, not_kept));
-    } else if (!vacated.contains(entry.name)) {
+    } else if (!vacated->contains(entry.name)) {
       planned[plan.require_absent(entry_key(id_, entry.name))] = i;
     }
+    if (!entry.link.empty() && !vacated->contains(entry.link))
+      planned[plan.require_absent(entry_key(id_, entry.link))] = i;
     CO_ASSIGN_OR_RETURN(added.entries[i], co_await plan_entry(plan, loaded, entry, addition, lock));
     plan.adds_data();
   }
   plan.write(last_batch_key(id_, lease_.hold),
              encode_record(LastBatch{*addition.change.operation, added.lost, plan.callers_tenant()}));
   if (addition.modified != 0) plan.set_modified(addition.directory, addition.modified);
-  CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(plan, addition.change));
+  const auto committed = co_await tx_.commit(plan, addition.change);
+  // One of the directories has just got a snapshot.
+  if (committed.is(Code::precondition_failed) && !addition.directories.empty()) co_return Outcome::again;
+  CO_ASSIGN_OR_RETURN(const CommitOutcome commit, committed);
   added.limited = commit.under_quota;
   if (commit.kind == CommitOutcome::Kind::committed) co_return Outcome::committed;
   if (commit.kind == CommitOutcome::Kind::already_executed) {
@@ -284,6 +368,7 @@ Task<Result<LeasedDirectory::Added>> LeasedDirectory::add(const Addition& additi
     if (!tried.ok() && tx_.unknown) co_return Code::outcome_unknown;
     CO_ASSIGN_OR_RETURN(outcome, std::move(tried));
   }
+  for (const DirectoryRemoval& removal : addition.directories) tree_.parts().forget(removal.directory);
   for (std::size_t i = 0; i < taken.size(); ++i) {
     if (outcome == Outcome::committed && !taken[i]) {
       tree_.entry_made(location_in(id_, addition.entries[i].name));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <vector>
 
 #include "node/model/protocol/client_lease_messages.h"
@@ -31,7 +32,8 @@ class LeasedDirectory {
     ChangeTarget directory;
     std::vector<NewEntry> entries;    // valid, and with different names
     std::vector<NameChange> changes;  // with different names
-    DirectCommit* chunks = nullptr;   // has those of the entries
+    std::vector<DirectoryRemoval> directories;
+    DirectCommit* chunks = nullptr;  // has those of the entries
     Tree::Trash trash;
     std::uint64_t salt = 0;
     FileTime modified = 0;  // of the directory; 0: it stays
@@ -64,6 +66,19 @@ class LeasedDirectory {
   Task<Status> read_slot(std::string name, Slot& into);
   // Returns false if the change is left out. Its names are erased from `slots`.
   Task<Result<bool>> plan_change(NamespacePlan& plan, const NameChange& change, const Tree::Trash& trash, Slots& slots);
+  struct Subdirectory {
+    std::optional<LoadedHeader> loaded;      // unless the name belongs to another one
+    std::optional<std::vector<Slot>> files;  // if it can be removed with them
+    Tree::Trash trash;                       // for these
+  };
+  Task<Status> read_subdirectory(const DirectoryRemoval& removal, const Slot& slot, Subdirectory& into);
+  Task<Status> plan_subdirectory(NamespacePlan& plan, const Slot& slot, const Subdirectory& found,
+                                 const Tree::Trash& trash);
+  // Plans all removals and renames. Returns the names that they make free.
+  Task<Result<std::set<std::string>>> plan_changes(NamespacePlan& plan, const Addition& addition, Slots& slots,
+                                                   Added& added);
+  // False if more than its entries could stand in the way of removing the directory.
+  Task<Result<bool>> is_removable(const LoadedHeader& directory);
   Task<Result<Made>> plan_entry(NamespacePlan& plan, const LoadedHeader& parent, const NewEntry& entry,
                                 const Addition& addition, const std::optional<ObjectLock>& lock);
   Task<Result<std::optional<ObjectLock>>> lock_of_entries(NamespacePlan& plan, const DirectoryHeader& header,

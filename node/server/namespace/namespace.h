@@ -112,8 +112,7 @@ class Namespace {
   Task<Result<Inode>> set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                           Change change);
   Task<Status> unlink(Caller caller, std::string path, Change change);
-  Task<Status> rmdir(Caller caller, std::string path, Change change,
-                     std::vector<NameChange> files = std::vector<NameChange>());
+  Task<Status> rmdir(Caller caller, std::string path, Change change);
   Task<Result<Inode>> delete_object(Caller caller, std::string path, ObjectDeletion deletion, Change change);
   // Implements RemoveWhat::implied_directories.
   Task<Status> remove_implied(Caller caller, std::string path, Change change);

@@ -129,13 +129,12 @@ Task<Result<Inode>> resolve_and_delete(Namespace& names, const Caller& caller, s
   co_return co_await names.tree().delete_object(std::move(at), deletion, change);
 }
 
-Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change,
-                               const std::vector<NameChange>& files) {
+Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
   CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(names.tree(), at, change.timeout));
-  co_return co_await names.tree().rmdir(std::move(at), change, std::move(trash), files);
+  co_return co_await names.tree().rmdir(std::move(at), change, std::move(trash));
 }
 
 Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, std::string path, const Change& change,
@@ -301,9 +300,8 @@ Task<Result<Inode>> Namespace::restore(Caller caller, TrashKey item, std::string
                          std::move(item));
 }
 
-Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change, std::vector<NameChange> files) {
-  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change),
-                         std::move(files));
+Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
+  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change));
 }
 
 Task<Result<Inode>> Namespace::delete_object(Caller caller, std::string path, ObjectDeletion deletion, Change change) {

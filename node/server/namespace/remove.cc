@@ -1,6 +1,4 @@
 // Removing names.
-#include <set>
-
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/namespace/version_keeper.h"
@@ -27,45 +25,20 @@ Task<Status> plan_deletion(TreeTransaction& tx, NamespacePlan& plan, const Chang
   co_return co_await keeper.mark_deleted();
 }
 
-// Ends the caller's write lease on the directory, and removes the files whose removals it has buffered.
-Task<Status> plan_leased_removals(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, Id directory,
-                                  const Change& change, std::span<const NameChange> files) {
-  bool held = false;
-  if (change.lease) {
-    CO_ASSIGN_OR_RETURN(held, co_await tx.plan_lease_end(plan, directory, change.lease->lease));
-  }
-  if (!held && !files.empty()) co_return Error(Code::precondition_failed, "the write lease on the directory was lost");
-  std::set<std::string_view> names;
-  for (const NameChange& removal : files) {
-    CO_RETURN_IF_ERROR(check_name(removal.name));
-    if (!names.insert(removal.name).second) co_return Error(Code::invalid_argument, "a name is changed twice");
-    ChangeTarget inside = at.inside(directory, removal.name);
-    inside.directory.hold = change.lease->lease.hold;
-    const ChangeTarget& file = plan.own(std::move(inside));
-    CO_ASSIGN_OR_RETURN(const Slot slot, co_await tx.find_to_change(file.directory, file.name));
-    const std::optional<Inode>& inode = slot.entry.inode;
-    if (!inode || inode->version != removal.version || inode->attributes.label)
-      co_return Error(Code::precondition_failed, "a file in the directory has changed");
-    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await trash_for(tx.tree(), file, tx.left()));
-    plan.add_target(file);
-    plan.in_part(slot.location);
-    const Precondition none;
-    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, Action::remove, file, slot, none, trash));
-  }
-  co_return Status();
-}
-
 Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Tree::Trash& trash,
-                         bool is_rmdir, std::span<const NameChange> files) {
+                         bool is_rmdir) {
   CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_to_change(at.directory, at.name));
   if (!slot.exists()) co_return Code::not_found;
   if ((slot.entry.kind == EntryKind::directory) != is_rmdir)
     co_return is_rmdir ? Code::not_directory : Code::is_directory;
   NamespacePlan plan(at);
   plan.in_part(slot.location);
-  Status planned;
-  if (is_rmdir) planned = co_await plan_leased_removals(tx, plan, at, slot.entry.id, change, files);
-  if (planned.ok()) planned = co_await plan_deletion(tx, plan, at, slot, change, trash);
+  if (is_rmdir && change.lease) {
+    const auto loaded = co_await tx.load_header(slot.entry.id);
+    if (!loaded.ok()) co_return retry_if_stale(loaded.error());
+    tx.plan_lease_end(plan, *loaded, change.lease->lease);
+  }
+  const Status planned = co_await plan_deletion(tx, plan, at, slot, change, trash);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   FileTime now = tx.now();
   plan.modified(slot.location, now);
@@ -134,15 +107,13 @@ Task<Result<Tree::Trash>> trash_for(Tree& tree, const ChangeTarget& at, Duration
 }
 
 Task<Status> Tree::unlink(ChangeTarget at, Change change, Trash trash) {
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_remove(tx, at, change, trash, false, std::span<const NameChange>());
-  };
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_remove(tx, at, change, trash, false); };
   CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }
 
-Task<Status> Tree::rmdir(ChangeTarget at, Change change, Trash trash, std::vector<NameChange> files) {
-  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_remove(tx, at, change, trash, true, files); };
+Task<Status> Tree::rmdir(ChangeTarget at, Change change, Trash trash) {
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_remove(tx, at, change, trash, true); };
   CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }

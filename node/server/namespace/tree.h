@@ -100,9 +100,7 @@ class Tree {
   Task<Status> charge(FoundDirectory directory, std::string name, TenantTag tenant, Duration timeout);
   using Trash = std::optional<TrashTarget>;  // none: the name is not kept in the trash
   Task<Status> unlink(ChangeTarget at, Change change, Trash trash = std::nullopt);
-  // `files`: as in op::Remove.
-  Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt,
-                     std::vector<NameChange> files = std::vector<NameChange>());
+  Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt);
   // For these two, the path of the target must have begun at the root.
   Task<Result<Inode>> delete_object(ChangeTarget at, ObjectDeletion deletion, Change change);
   // Removes the directory of the target and those above it, as far as they are implied and empty.

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "dht/partition/limits.h"
 #include "node/model/schema/last_batch.h"
+#include "node/model/schema/new_entry.h"
 #include "node/model/schema/patches.h"
+#include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/references/stored_record.h"
 
@@ -143,14 +146,14 @@ bool TreeTransaction::note_if_own(const FoundDirectory& directory, const std::op
   return true;
 }
 
-Task<Result<bool>> TreeTransaction::plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own) {
-  const dht::Key key = key_of(directory, RecordKind::write_lease);
-  CO_ASSIGN_OR_RETURN(const std::optional<FoundLease> found, co_await read_lease(records_, key, left()));
-  if (!found || !found->lease.is(own)) co_return false;
-  plan.erase(last_batch_key(directory, own.hold));
-  own_leases_[directory] = own.hold;
-  erase_directory_lease(plan, directory, found->lease);
-  co_return true;
+void TreeTransaction::plan_lease_end(NamespacePlan& plan, const LoadedHeader& directory, const WriteLease& own) {
+  const std::optional<WriteLease>& lease = directory.root.lease;
+  if (!lease || !lease->is(own)) return;
+  const Id& id = directory.header.id;
+  plan.erase(last_batch_key(id, own.hold));
+  plan.require_exists(lock_hold_key(id, own.hold));
+  own_leases_[id] = own.hold;
+  erase_directory_lease(plan, id, *lease);
 }
 
 Task<Status> TreeTransaction::require_unleased(const LoadedInode& loaded) {
@@ -237,21 +240,52 @@ Task<Result<std::vector<PartState>>> TreeTransaction::parts_of(LoadedHeader load
   co_return parts;
 }
 
+Task<Result<std::optional<std::vector<Slot>>>> TreeTransaction::removable_files(Id directory) {
+  const dht::ScanLimits limits{DirectoryRemoval::kFilesMax + 1, dht::kPageBytesMax};
+  CO_ASSIGN_OR_RETURN(const dht::Page page, co_await records_.scan(directory, begin_of(RecordKind::entry),
+                                                                   end_of(RecordKind::entry), limits, left()));
+  if (!page.next.empty() || page.records.size() > DirectoryRemoval::kFilesMax) co_return std::nullopt;
+  std::vector<Slot> files;
+  for (const dht::Record& record : page.records) {
+    Slot& slot = files.emplace_back();
+    slot.location = {.directory = directory,
+                     .name = std::string(as_text(*name_in(record.key, RecordKind::entry))),
+                     .partition_key = directory};
+    slot.version = record.version;
+    CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record.value));
+    if (slot.entry.kind != EntryKind::inode) co_return std::nullopt;
+  }
+  co_return files;
+}
+
+// Buffered entries have changed its times. If the holder may have removed it, nothing is below it that its lease does
+// not cover anyway.
+Task<Result<bool>> TreeTransaction::await_attributes(Id directory, WriteLease lease) {
+  if (lease.exclusive) {
+    CO_ASSIGN_OR_RETURN(const auto files, co_await removable_files(directory));
+    if (files) CO_RETURN_IF_ERROR(co_await await_lease(directory, lease));
+    if (files) co_return true;
+  }
+  if (lease.recalled) co_return false;
+  const Instant until = std::min(deadline(), tree_.env().now() + kDirectoryTimesAwaited);
+  const Status ended = co_await tree_.options().leases->await_end(FoundLease::of_directory(directory, lease), until);
+  if (!ended.is(Code::busy) || until == deadline()) CO_RETURN_IF_ERROR(ended);
+  co_return true;
+}
+
 Task<Result<Inode>> TreeTransaction::inode_of(Slot slot) {
   if (slot.entry.kind != EntryKind::directory) {
     CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_inode(std::move(slot)));
     co_return std::move(loaded.inode);
   }
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(slot.entry.id));
-  // Buffered entries have changed its times. A listing does not wait for each of its directories.
+  // A listing does not wait for each of its directories.
   const std::optional<WriteLease> lease = loaded.root.lease;
-  if (lease && !lease->recalled && reader && !reader->gives_up && lease->hold != reader->hold &&
-      tree_.options().leases != nullptr) {
-    const Instant until = std::min(deadline(), tree_.env().now() + kDirectoryTimesAwaited);
-    const FoundLease found = FoundLease::of_directory(slot.entry.id, *lease);
-    const Status ended = co_await tree_.options().leases->await_end(found, until);
-    if (!ended.is(Code::busy) || until == deadline()) CO_RETURN_IF_ERROR(ended);
-    CO_ASSIGN_OR_RETURN(loaded, co_await load_header(slot.entry.id));
+  if (lease && reader && !reader->gives_up && lease->hold != reader->hold && tree_.options().leases != nullptr) {
+    CO_ASSIGN_OR_RETURN(const bool waited, co_await await_attributes(slot.entry.id, *lease));
+    if (waited) {
+      CO_ASSIGN_OR_RETURN(loaded, co_await load_header(slot.entry.id));
+    }
   }
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded));
   co_return directory_inode(std::move(loaded.header), parts);

@@ -59,8 +59,8 @@ class TreeTransaction {
   Task<Result<Inheritance>> inheritance(EntryLocation& location);
   // Recalls the write lease that the directory was found to have, if any, and waits for it.
   Task<Status> await_lease(Id directory, std::optional<WriteLease> lease, LeaseWait wait = LeaseWait::end);
-  // Adds the end of the caller's own write lease on the directory to the plan. False if it has lost that.
-  Task<Result<bool>> plan_lease_end(NamespacePlan& plan, Id directory, WriteLease own);
+  // Adds the end of the write lease on the directory to the plan, if it is the caller's own.
+  void plan_lease_end(NamespacePlan& plan, const LoadedHeader& directory, const WriteLease& own);
   // The names of a file must not change while it has a write lease. Waits until that has ended, and then fails with
   // `stale`.
   Task<Status> require_unleased(const LoadedInode& loaded);
@@ -75,6 +75,8 @@ class TreeTransaction {
   Task<Result<LoadedHeader>> load_header(Id id);
   // All parts of the directory. `stale` when it was removed.
   Task<Result<std::vector<PartState>>> parts_of(LoadedHeader loaded);
+  // All entries of a directory that is not split, if a DirectoryRemoval could name them.
+  Task<Result<std::optional<std::vector<Slot>>>> removable_files(Id directory);
   Task<Result<Inode>> inode_of(Slot slot);
   Task<Result<ByteVector>> content_of(Id partition_key, Inode inode);
   Task<Result<std::optional<OperationRecord>>> executed(Id directory, std::string name, const Change& change);
@@ -100,6 +102,8 @@ class TreeTransaction {
   Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory);
   // Loads the header of the directory, and sets `part` to the version that the header of the part had at that time.
   Task<Result<LoadedHeader>> load_with_part(const EntryLocation& location, dht::Version& part);
+  // Before the attributes of a directory are shown. Returns whether it has waited for the lease.
+  Task<Result<bool>> await_attributes(Id directory, WriteLease lease);
   // Returns true if this is the caller's own lease. Then commits require that lease instead of none.
   bool note_if_own(const FoundDirectory& directory, const std::optional<WriteLease>& lease);
   void require_own_leases(dht::Batch& batch) const;

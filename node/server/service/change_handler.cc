@@ -119,10 +119,9 @@ Task<Status> ChangeExecutor::operator()(op::Rename& rename) {
 
 Task<Status> ChangeExecutor::operator()(op::Remove& removal) {
   const bool directory = removal.what == RemoveWhat::directory;
-  if (removal.files.size() > (directory ? op::ChangeEntries::kMax : 0)) co_return Code::too_large;
   CO_ASSIGN_OR_RETURN(const bool snapshot, co_await service_.remove_snapshot(caller_, path_, directory, options_));
   if (snapshot) co_return Status();
-  if (directory) co_return co_await names_.rmdir(caller_, path_, options_, std::move(removal.files));
+  if (directory) co_return co_await names_.rmdir(caller_, path_, options_);
   if (removal.what == RemoveWhat::file) co_return co_await names_.unlink(caller_, path_, options_);
   co_return co_await names_.remove_implied(caller_, path_, options_);
 }

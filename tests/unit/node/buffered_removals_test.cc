@@ -326,23 +326,109 @@ Task<Status> remove_kept_directory(Env&, RemovingKernel& one, FakeKernel& two) {
 }
 
 Task<Status> remove_with_wrong_files(Env&, RemovingKernel& one, FakeKernel& two) {
-  CO_RETURN_IF_ERROR(co_await make_with_files(one, two));
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_with_files(one, two));
   CO_ASSIGN_OR_RETURN(const Inode a, co_await two.client.names.stat("/top/dir/a", false, kRemovalTimeout));
   CO_ASSIGN_OR_RETURN(const Inode b, co_await two.client.names.stat("/top/dir/b", false, kRemovalTimeout));
-  net::LeaseDirectoryRequest lease{.directory = "/top/dir", .exclusive = true};
-  CO_ASSIGN_OR_RETURN(lease.session, co_await two.session.session(kRemovalTimeout));
-  auto remove = [&](std::vector<NameChange> files) {
-    Change change = two.client.names.change(kRemovalTimeout);
-    change.lease = LeaseUse{LeaseStep::end, {.session = lease.session}};
-    return two.client.files.apply_for_status("/top/dir", op::Remove{RemoveWhat::directory, std::move(files)}, change);
-  };
   const NameChange first{"a", a.version}, second{"b", b.version}, outdated{"b", b.version - 1}, above{"..", 1};
-  const std::vector<NameChange> both{first, second};
-  EXPECT((co_await remove(both)).is(Code::precondition_failed));
-  CO_RETURN_IF_ERROR(co_await two.client.files.call<net::LeaseDirectory>(lease, true, kRemovalTimeout));
-  const std::vector<std::vector<NameChange>> wrong{{first}, {first, outdated}, {first, second, first}, {above}};
-  for (const std::vector<NameChange>& files : wrong) EXPECT(!(co_await remove(files)).ok());
-  co_return co_await remove(both);
+  const Id id = directory->id;
+  const std::vector<DirectoryRemoval> removals{{"dir", id, Id(), {first}},
+                                               {"dir", id, Id(), {first, outdated}},
+                                               {"dir", id, Id(), {first, second, first}},
+                                               {"dir", id, Id(), {above, first}},
+                                               {"dir", a.id, Id(), {first, second}},
+                                               {"dir", id, Id(), {first, second}}};
+  for (const DirectoryRemoval& removal : removals) {
+    op::ChangeEntries batch;
+    batch.directories.push_back(removal);
+    const FileChange request(directory->names->directory->handle, batch, two.client.names.change(kRemovalTimeout));
+    CO_ASSIGN_OR_RETURN(const ChangeResult result, co_await two.client.files.apply(request));
+    const auto left = co_await two.client.names.stat("/top/dir/a", false, kRemovalTimeout);
+    EXPECT_EQ(result.added.lost, &removal == &removals.back() ? 0u : 1u);
+    EXPECT_EQ(left.ok(), &removal != &removals.back());
+  }
+  co_return Status();
+}
+
+// Returns /top/dir, whose removal is buffered.
+Task<Result<MountedInode*>> remove_directory(RemovingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_with_files(one, two));
+  for (const std::string name : {"a", "b"}) {
+    CO_RETURN_IF_ERROR(co_await one.mount.look_up(*directory, name));
+    CO_RETURN_IF_ERROR(co_await one.mount.remove(*directory, name, RemoveWhat::file));
+  }
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(*directory->names->directory, "dir", RemoveWhat::directory));
+  EXPECT((directory->lease && directory->lease->removal));
+  co_return directory;
+}
+
+Task<Status> find_removed_directory(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await remove_directory(one, two));
+  const auto found = co_await two.client.names.stat("/top/dir", false, kRemovalTimeout);
+  EXPECT(found.is(Code::not_found));
+  co_return Status();
+}
+
+Task<Status> create_in_removed_directory(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await remove_directory(one, two));
+  const auto made = co_await one.mount.make(*directory, "late", NewInode());
+  EXPECT((!made.ok() && one.mount.entries().losses() == 0));
+  co_return Status();
+}
+
+Task<Status> make_removed_directory(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await remove_directory(one, two));
+  CO_ASSIGN_OR_RETURN(MountedInode * top, co_await one.kernel.find("top"));
+  NewInode made;
+  made.type = FileType::directory;
+  CO_RETURN_IF_ERROR(co_await one.mount.make(*top, "dir", std::move(made)));
+  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await two.client.names.list("/top/dir", "", 9, kRemovalTimeout));
+  EXPECT((page.entries.empty() && one.mount.entries().losses() == 0));
+  co_return Status();
+}
+
+Task<Status> remove_hidden_directory(Env& env, RemovingKernel& one, FakeKernel& two) {
+  const std::string name(kEscapedDirectory);
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/" + name, false, Attributes(), kRemovalTimeout));
+  CO_RETURN_IF_ERROR(co_await store_text(two, "/" + name + "/a", "a"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  const Instant began = env.now();
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.kernel.find(name));
+  CO_RETURN_IF_ERROR(co_await one.mount.look_up(*directory, "a"));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(*directory, "a", RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), name, RemoveWhat::directory));
+  CO_RETURN_IF_ERROR(co_await one.mount.sync(one.mount.root()));
+  EXPECT(env.now() < began + kWriteLeaseTrusted);
+  co_return Status();
+}
+
+Task<Status> link_without_requests(Env& env, RemovingKernel& one, FakeKernel& two) {
+  MountedInode& root = one.mount.root();
+  const Instant began = env.now();
+  for (const std::string name : {"e", "f"}) {
+    CO_RETURN_IF_ERROR(co_await one.put("new-" + name, name));
+    CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.kernel.find("new-" + name));
+    CO_ASSIGN_OR_RETURN(const Mount::Entry linked, co_await one.mount.link(*file, root, name));
+    EXPECT_EQ(linked.status.links, 2u);
+  }
+  CO_RETURN_IF_ERROR(co_await one.remove("new-e"));
+  EXPECT(env.now() == began);
+  CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
+  EXPECT_EQ(all, "a=a b=b c=c d=d e=e f=f new-f=f ");
+  CO_ASSIGN_OR_RETURN(const Inode single, co_await two.client.names.stat("/e", false, kRemovalTimeout));
+  CO_ASSIGN_OR_RETURN(const Inode first, co_await two.client.names.stat("/new-f", false, kRemovalTimeout));
+  CO_ASSIGN_OR_RETURN(const Inode second, co_await two.client.names.stat("/f", false, kRemovalTimeout));
+  EXPECT((single.links == 1 && first.links == 2 && first.id == second.id));
+  co_return Status();
+}
+
+Task<Status> read_covered_file(Env& env, RemovingKernel& one, FakeKernel&) {
+  CO_RETURN_IF_ERROR(co_await one.kernel.read_all("a"));
+  const Instant began = env.now();
+  CO_RETURN_IF_ERROR(co_await one.put("lock", ""));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await one.kernel.read_all("a"));
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  EXPECT((text == "a" && env.now() == began));
+  co_return Status();
 }
 
 }  // namespace
@@ -353,6 +439,24 @@ TEST_CASE("files are removed although their directory cannot be") {
 
 TEST_CASE("a member checks the files that are to be removed with their directory") {
   MountRig().run(with_exclusive<remove_with_wrong_files>);
+}
+
+TEST_CASE("a directory whose removal is buffered is gone for everyone") {
+  MountRig().run(with_exclusive<find_removed_directory>);
+  MountRig().run(with_exclusive<create_in_removed_directory>);
+  MountRig().run(with_exclusive<make_removed_directory>);
+}
+
+TEST_CASE("a mount does not wait for its own lease when it removes a hidden directory of S3") {
+  MountRig().run(with_exclusive<remove_hidden_directory>);
+}
+
+TEST_CASE("a mount gives a new file a second name without a request") {
+  MountRig().run(with_exclusive<link_without_requests>);
+}
+
+TEST_CASE("a file that is read stays covered by the lease on its directory") {
+  MountRig().run(with_exclusive<read_covered_file>);
 }
 
 TEST_CASE("the files of a mount are in the partition of their directory") { MountRig().run(create_near); }

@@ -100,6 +100,24 @@ class NamePrograms {
     co_return Status();
   }
 
+  // As git with its objects, in 16 directories.
+  Task<Status> store_objects(int count) {
+    NewInode made;
+    made.type = FileType::directory;
+    for (int number = 0; number < count; ++number) {
+      const std::string fan = std::to_string(number % 16);
+      if (number < 16) CO_RETURN_IF_ERROR(co_await mount_.make(mount_.root(), fan, made));
+      CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await find(mount_.root(), fan));
+      CO_ASSIGN_OR_RETURN(auto created, co_await mount_.create(*directory, "tmp", NewInode()));
+      CO_RETURN_IF_ERROR(co_await kernel_.write(*created.descriptor, 0, "text"));
+      CO_RETURN_IF_ERROR(co_await mount_.files().flush(*created.descriptor));
+      created.descriptor.reset();
+      CO_RETURN_IF_ERROR(co_await mount_.link(*created.entry.inode, *directory, std::to_string(number)));
+      CO_RETURN_IF_ERROR(co_await remove_tree(*directory, "tmp"));
+    }
+    co_return Status();
+  }
+
   // As a compiler in the directory of its sources, which are named 0 to 9.
   Task<Status> compile(MountedInode& directory, int objects) {
     for (int object = 0; object < objects; ++object) {
@@ -169,6 +187,29 @@ Task<Status> remove_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> remove_without_waiting(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr int kDirectories = 200;
+  NamePrograms maker(env, one), remover(env, two);
+  CO_RETURN_IF_ERROR(co_await maker.costs_of(maker.make_tree(kDirectories, 5), 1));
+  Instant began = env.now();
+  for (int number = 0; number < 10; ++number)
+    CO_RETURN_IF_ERROR(
+        co_await two.client.names.make_symlink("a", "/" + std::to_string(number), Attributes(), seconds(9)));
+  const Duration commit = (env.now() - began) / 10;
+  began = env.now();
+  CO_RETURN_IF_ERROR(co_await remover.remove_tree(two.mount.root(), "tree"));
+  EXPECT_LE((env.now() - began) / commit, kDirectories * 3 / 4);
+  co_return Status();
+}
+
+Task<Status> link_objects(Env& env, FakeKernel& kernel) {
+  constexpr int kObjects = 320;
+  NamePrograms programs(env, kernel);
+  CO_ASSIGN_OR_RETURN(const WorkCosts costs, co_await programs.costs_of(programs.store_objects(kObjects), kObjects));
+  expect_within(costs, WorkCosts{0.3, 0.3});
+  co_return Status();
+}
+
 Task<Status> read_whole_tree(Env& env, FakeKernel& one, FakeKernel& two) {
   constexpr int kDirectories = 200, kFiles = 5;
   NamePrograms maker(env, one), reader(env, two);
@@ -235,8 +276,14 @@ Task<Status> use_journal(Env& env, FakeKernel& kernel) {
 
 TEST_CASE("removing a tree costs a mount few requests and commits for each file") {
   run_leasing(remove_whole_tree<2, 1000, WorkCosts{0.08, 0.03}>);
-  run_leasing(remove_whole_tree<100, 5, WorkCosts{1.1, 0.5}>);
+  run_leasing(remove_whole_tree<100, 5, WorkCosts{0.5, 0.3}>);
 }
+
+TEST_CASE("a program that removes a tree does not wait for a commit in each directory") {
+  run_leasing(remove_without_waiting);
+}
+
+TEST_CASE("files that are linked to their names cost a mount no commits of their own") { run_leasing(link_objects); }
 
 TEST_CASE("reading a tree of small files costs a mount two requests for each directory") {
   run_leasing(read_whole_tree);
