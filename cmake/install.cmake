@@ -11,7 +11,7 @@ add_library(libvortex STATIC ${library_objects})
 set_target_properties(libvortex PROPERTIES OUTPUT_NAME vortex EXPORT_NAME vortex LINKER_LANGUAGE CXX)
 # Function names are enough for stack traces; line numbers would make it four times as large.
 add_custom_command(TARGET libvortex POST_BUILD COMMAND ${CMAKE_STRIP} --strip-debug $<TARGET_FILE:libvortex> VERBATIM)
-target_compile_features(libvortex INTERFACE cxx_std_20)
+target_compile_features(libvortex INTERFACE cxx_std_23)
 target_include_directories(libvortex INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_link_libraries(libvortex INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 Threads::Threads)
 

@@ -1,4 +1,13 @@
 # Compiler settings for all targets.
+set(gcc_version_min 16)
+if(CMAKE_CROSSCOMPILING)
+  set(gcc_version_min 15)  # cross compilers are packaged later
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS gcc_version_min)
+  message(FATAL_ERROR "${CMAKE_CXX_COMPILER} is GCC ${CMAKE_CXX_COMPILER_VERSION}, but ${gcc_version_min} or later is "
+                      "required. Put it first in the PATH, or name it in CXX, and remove ${CMAKE_BINARY_DIR}.")
+endif()
+
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
 endif()
@@ -16,14 +25,11 @@ option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 # A designated initializer names only the fields that differ from their defaults.
 add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Wno-missing-field-initializers)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  # The std::stable_sort of g++ 12's library calls a function that the same library has deprecated.
-  add_compile_options(-Wno-sign-conversion -Wno-deprecated-declarations)
+  add_compile_options(-Wno-sign-conversion)
 elseif(VORTEX_WERROR)
   add_compile_options(-Werror)
 endif()
 add_compile_options(-fno-omit-frame-pointer)
-# False positives of g++ 12 for coroutine frames, which Asio allocates and frees with its own functions.
-add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-mismatched-new-delete>)
 if(CMAKE_UNITY_BUILD)
   # In a unity build the files are included, and g++ warns about types without linkage in coroutine frames as if they
   # were in a header.
@@ -42,7 +48,10 @@ set(CMAKE_CXX_FLAGS_DEBUG "-Og -g1 -D_GLIBCXX_ASSERTIONS")
 # The stack traces of a quick build have the names of functions, but no line numbers.
 add_compile_options($<$<BOOL:${VORTEX_QUICK_BUILD}>:-g0>)
 
-if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # -O2 implies these, and g++ uses a precompiled header at lower levels only if they have the same settings.
+  add_compile_options("$<$<CXX_COMPILER_ID:GNU>:-munroll-only-small-loops;-mvzeroupper>")
+else()
   # Nodes of all architectures must compute the same: char has a sign, and products are rounded before they are added.
   add_compile_options(-fsigned-char -ffp-contract=off -Wno-psabi)
 endif()
@@ -93,9 +102,7 @@ function(vortex_precompile target)
   if(VORTEX_PCH)
     target_precompile_headers(${target} REUSE_FROM vortex_precompiled)
     if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-      # False positives of g++ 12 in std::string, which appear only with a precompiled header.
-      target_compile_options(${target} PRIVATE -fpch-preprocess -Wno-array-bounds -Wno-restrict
-                                               -Wno-stringop-overflow -Wno-stringop-overread)
+      target_compile_options(${target} PRIVATE -fpch-preprocess)
     endif()
   endif()
 endfunction()

@@ -15,11 +15,12 @@ ARCHIVES = ["libc6-dev", "libssl-dev", "libxxhash-dev", "liblz4-dev", "zlib1g-de
             "libpugixml-dev", "libgrpc++-dev", "libgrpc-dev", "libprotobuf-dev", "libabsl-dev", "libre2-dev", "libc-ares-dev"]
 FOR_SHARED_LIBRARY = ["libssl3", "libxxhash0", "liblz4-1"]
 HEADERS = ["libasio-dev", "libboost1.74-dev", "nlohmann-json3-dev", "grpc-proto"]
-RUNTIME = {"amd64": ["libstdc++-12-dev"], "arm64": ["libstdc++-12-dev-arm64-cross"]}
 VERSION_FORMAT = "${Package} ${Version}\n"
 INTRODUCTION = """The programs contain code from the Debian 12 packages below; `apt-get source PACKAGE` fetches its source.
 The GNU C library and libfuse are under the GNU LGPL 2.1. You may change them and link the programs again: install your
 version of the package, and run scripts/release in the source of VortexNetFS.
+They also contain libstdc++ and libgcc, which are under the GNU GPL 3 with the GCC Runtime Library Exception.
+`vortex --version` shows the version of GCC.
 """
 
 
@@ -71,7 +72,7 @@ def renew_programs(build, text):
 
 def licences():
     texts = {package: Path(f"/usr/share/doc/{package}/copyright").read_text()
-             for package in ARCHIVES + HEADERS + RUNTIME["amd64"]}
+             for package in ARCHIVES + HEADERS}
     for name in sorted(set(re.findall(r"/usr/share/common-licenses/[\w.-]*\w", "".join(texts.values())))):
         if os.path.exists(name):
             texts[name] = Path(name).read_text()
@@ -80,7 +81,7 @@ def licences():
 
 def main(architecture):
     versions = installed_versions(ARCHIVES) if architecture == "amd64" else unpack(architecture)
-    versions += installed_versions(HEADERS + RUNTIME[architecture])
+    versions += installed_versions(HEADERS)
     renew_programs(Path(f"build/dist-{architecture}"), f"{INTRODUCTION}\n{versions}{licences()}")
 
 

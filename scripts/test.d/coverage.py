@@ -31,10 +31,10 @@ def run_tests(modules):
 
 def report(programs, modules):
     merged = f"{BUILD}/counts.profdata"
-    subprocess.run(["llvm-profdata-19", "merge", "-sparse", "-o", merged, *glob.glob(f"{COUNTS}/*.profraw")], check=True)
+    subprocess.run(["llvm-profdata-22", "merge", "-sparse", "-o", merged, *glob.glob(f"{COUNTS}/*.profraw")], check=True)
     inputs = [f"-instr-profile={merged}", *(f"-object={program}" for program in programs), "-sources", *modules]
-    subprocess.run(["llvm-cov-19", "show", "-format=html", f"-output-dir={BUILD}/report", *inputs], check=True)
-    exported = subprocess.run(["llvm-cov-19", "export", "-summary-only", *inputs], check=True, stdout=subprocess.PIPE).stdout
+    subprocess.run(["llvm-cov-22", "show", "-format=html", f"-output-dir={BUILD}/report", *inputs], check=True)
+    exported = subprocess.run(["llvm-cov-22", "export", "-summary-only", *inputs], check=True, stdout=subprocess.PIPE).stdout
     totals = collections.defaultdict(collections.Counter)
     for file in json.loads(exported)["data"][0]["files"]:
         totals[os.path.relpath(file["filename"]).split("/")[0]].update(file["summary"]["lines"])

@@ -39,7 +39,7 @@ def build_with_pkg_config(source, prefix, scratch):
     run("gcc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/publish.c", "-o",
         f"{scratch}/publish", *flags, *(f"-Wl,--require-defined={name}" for name in test_abi.recorded_functions()))
     for name in ("hello", "pipe", "journal", "embedded", "backend"):
-        run("g++", "-std=c++20", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/{name}.cc", "-o",
+        run("g++", "-std=c++23", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/{name}.cc", "-o",
             f"{scratch}/{name}", *flags)
 
 

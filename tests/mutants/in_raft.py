@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 SOURCES = ["dht/raft", "tests/unit/dht"]
-FLAGS = ["-std=c++20", "-O1", "-DASIO_STANDALONE", "-DASIO_NO_DEPRECATED", "-DASIO_SEPARATE_COMPILATION",
+FLAGS = ["-std=c++23", "-O1", "-DASIO_STANDALONE", "-DASIO_NO_DEPRECATED", "-DASIO_SEPARATE_COMPILATION",
          "-DASIO_HAS_STD_ALIGNED_ALLOC=1"]
 WORLDS = ["no targeted fault sequence*", "random crashes*"]
 SEEDS = int(os.environ.get("VORTEX_MUTANT_SEEDS", "2000"))

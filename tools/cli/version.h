@@ -8,10 +8,10 @@ namespace vnetfs::cli {
 struct Version {
   std::string version;     // "0.9.0"
   std::string build_type;  // "Release"
-  std::string compiler;    // "g++ 12.2.0"
+  std::string compiler;    // "g++ 16.2.0"
 };
 Version version();
-// "vortex-node 0.9.0 (Release, g++ 12.2.0)"
+// "vortex-node 0.9.0 (Release, g++ 16.2.0)"
 std::string version_line(const std::string& program);
 
 }  // namespace vnetfs::cli

@@ -28,6 +28,7 @@ file(GLOB sources CONFIGURE_DEPENDS *.cc)
 add_executable(vortex-grpc ${sources})
 target_link_libraries(vortex-grpc PRIVATE vortex_gateway vortex_grpc_messages)
 target_compile_definitions(vortex-grpc PRIVATE VORTEX_VERSION="${PROJECT_VERSION}")
+target_compile_options(vortex-grpc PRIVATE -Wno-cpp)  # Debian's Abseil includes <ciso646>, which draws a warning
 vortex_use_jemalloc(vortex-grpc)
 vortex_precompile(vortex-grpc)
 vortex_compile_O1_inline(vortex-grpc)

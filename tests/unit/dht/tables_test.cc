@@ -13,8 +13,8 @@
 #include "tests/unit/dht/tables_script.h"
 #include "tests/unit/test.h"
 
+// No anonymous namespace: in a unity file, g++ 16.2 crashes if a coroutine has a pointer to a function of such types.
 namespace vnetfs::dht::tables_test {
-namespace {
 
 constexpr std::size_t kTiny = 4 * kKiB, kAmple = 64 * kMiB;
 
@@ -254,8 +254,6 @@ Task<Status> write_range(Replica& replica, std::uint32_t from, std::uint32_t end
   }
   co_return Status();
 }
-
-}  // namespace
 
 TEST_CASE("tables give the results of a map, with any memory, and encrypted") {
   for (std::uint64_t seed = 1; seed <= 24; ++seed) {

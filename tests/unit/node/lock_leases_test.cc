@@ -114,25 +114,27 @@ Task<Status> lock_many(Env&, LockedFile& here, LockedFile& there) {
   co_return Status();
 }
 
-MountRig& leasing(MountRig&& rig) {
+template <class Body>
+void run_with_lock_leases(Body body) {
+  MountRig rig;
   rig.cluster.options.files.lock_lease_after = 2;
-  return rig;
+  rig.run(body);
 }
 
 }  // namespace
 
 TEST_CASE("locks that one mount uses need no request, and apply to another mount that asks") {
-  leasing(MountRig()).run(with_lock_lease<lock_without_requests>);
+  run_with_lock_leases(with_lock_lease<lock_without_requests>);
 }
 
 TEST_CASE("under a lease, programs wait for locks, are interrupted, and are told of deadlocks") {
-  leasing(MountRig()).run(with_lock_lease<wait_without_requests>);
+  run_with_lock_leases(with_lock_lease<wait_without_requests>);
 }
 
 TEST_CASE("a program goes on waiting for a lock when the lease ends") {
-  leasing(MountRig()).run(with_lock_lease<wait_beyond_lease>);
+  run_with_lock_leases(with_lock_lease<wait_beyond_lease>);
 }
 
-TEST_CASE("a file has more locks than a lease can return") { leasing(MountRig()).run(with_lock_lease<lock_many>); }
+TEST_CASE("a file has more locks than a lease can return") { run_with_lock_leases(with_lock_lease<lock_many>); }
 
 }  // namespace vnetfs::node
