@@ -25,8 +25,6 @@ inline constexpr Extensions kExtensions;
 // An encoded enum declares its greatest value with this function, found by argument-dependent lookup:
 //   constexpr Health max_enum_value(Health) { return Health::dead; }
 template <class E>
-concept WireEnum = std::is_enum_v<E> && requires(E e) {
-  max_enum_value(e);
-};
+concept WireEnum = std::is_enum_v<E> && requires(E e) { max_enum_value(e); };
 
 }  // namespace vnetfs

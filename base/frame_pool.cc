@@ -54,7 +54,7 @@ void* allocate_frame(std::size_t size) {
     release_unused_frames();
     frame_pool.room = kUnusedFrameBytesMax;
   }
-  return ::operator new(steps* kFrameStep);
+  return ::operator new(steps * kFrameStep);
 }
 
 void free_frame(void* frame, std::size_t size) {

@@ -31,7 +31,8 @@ class Field {
   using Value = std::variant<bool, std::int64_t, std::uint64_t, double, std::string>;
 
   template <class N>
-  requires std::is_arithmetic_v<N> Field(std::string_view name, N value) : name_(name) {
+    requires std::is_arithmetic_v<N>
+  Field(std::string_view name, N value) : name_(name) {
     if constexpr (std::is_same_v<N, bool>) {
       value_ = value;
     } else if constexpr (std::is_floating_point_v<N>) {

@@ -32,11 +32,15 @@ class Counter {
 class Gauge {
  public:
   template <class N>
-  requires std::is_arithmetic_v<N>
-  void set(N value) { value_.store(static_cast<double>(value), std::memory_order_relaxed); }
+    requires std::is_arithmetic_v<N>
+  void set(N value) {
+    value_.store(static_cast<double>(value), std::memory_order_relaxed);
+  }
   template <class N>
-  requires std::is_arithmetic_v<N>
-  void add(N difference) { value_.fetch_add(static_cast<double>(difference), std::memory_order_relaxed); }
+    requires std::is_arithmetic_v<N>
+  void add(N difference) {
+    value_.fetch_add(static_cast<double>(difference), std::memory_order_relaxed);
+  }
   double value() const { return value_.load(std::memory_order_relaxed); }
 
  private:

@@ -23,12 +23,14 @@ class [[nodiscard]] Result {
   // An empty value, to be filled where it is.
   explicit Result(std::in_place_t) : value_(), ok_(true) {}
   template <class U>
-  requires(std::is_constructible_v<T, U&&> && !std::is_same_v<std::remove_cvref_t<U>, Result> &&
-           !std::is_same_v<std::remove_cvref_t<U>, Error> && !std::is_same_v<std::remove_cvref_t<U>, Code> &&
-           !std::is_same_v<std::remove_cvref_t<U>, T>) Result(U&& value)
-      : value_(std::forward<U>(value)), ok_(true) {}  // NOLINT(google-explicit-constructor)
+    requires(std::is_constructible_v<T, U &&> && !std::is_same_v<std::remove_cvref_t<U>, Result> &&
+             !std::is_same_v<std::remove_cvref_t<U>, Error> && !std::is_same_v<std::remove_cvref_t<U>, Code> &&
+             !std::is_same_v<std::remove_cvref_t<U>, T>)
+  Result(U&& value) : value_(std::forward<U>(value)), ok_(true) {}  // NOLINT(google-explicit-constructor)
 
-  Result(const Result& other) requires(std::is_copy_constructible_v<T>) : ok_(other.ok_) {
+  Result(const Result& other)
+    requires(std::is_copy_constructible_v<T>)
+      : ok_(other.ok_) {
     if (ok_) {
       std::construct_at(&value_, other.value_);
     } else {
@@ -42,7 +44,11 @@ class [[nodiscard]] Result {
       std::construct_at(&error_, std::move(other.error_));
     }
   }
-  Result& operator=(const Result& other) requires(std::is_copy_constructible_v<T>) { return *this = Result(other); }
+  Result& operator=(const Result& other)
+    requires(std::is_copy_constructible_v<T>)
+  {
+    return *this = Result(other);
+  }
   Result& operator=(Result&& other) noexcept {
     if (this == &other) return *this;
     std::destroy_at(this);

@@ -151,7 +151,7 @@ Instant Channel::expire_requests(Instant now) {
 }
 
 Instant Channel::check_peer(Instant now) {
-  auto crowded = [this](std::size_t Load::Usage::*bytes) {
+  auto crowded = [this](std::size_t Load::Usage::* bytes) {
     return party_.guest && context_.load.all().*bytes > context_.load.guest_bytes_max() / 4 * 3 &&
            party_.used.*bytes > 2 * kPayloadMax;
   };

@@ -63,12 +63,12 @@ class Load {
     return party.guest && free_space(party, scale_ * kGuestBytesMax, &Usage::answer_bytes) == 0;
   }
 
-  void add(Party& party, std::size_t Usage::*what, std::size_t count) {
+  void add(Party& party, std::size_t Usage::* what, std::size_t count) {
     all_.*what += count;
     party.used.*what += count;
     if (party.guest) guests_.*what += count;
   }
-  void remove(Party& party, std::size_t Usage::*what, std::size_t count) {
+  void remove(Party& party, std::size_t Usage::* what, std::size_t count) {
     CHECK(party.used.*what >= count);
     all_.*what -= count;
     party.used.*what -= count;
@@ -79,7 +79,7 @@ class Load {
  private:
   static std::size_t left(std::size_t limit, std::size_t used) { return limit - std::min(limit, used); }
   // How much more the party may use of what all guests together may use up to `max`.
-  std::size_t free_space(const Party& party, std::size_t max, std::size_t Usage::*what) const {
+  std::size_t free_space(const Party& party, std::size_t max, std::size_t Usage::* what) const {
     if (party.administrator) return left(max, guests_.*what);
     return left(left(max - max / kAdministratorsShare, guests_.*what), party.used.*what);
   }

@@ -36,7 +36,7 @@ Task<void> respond_later(Channel& channel, const MethodInfo& method, std::uint64
 
 template <class Answer, class Method>
 concept AnswerTo = std::is_convertible_v<typename Answer::value_type, Reply<Method>> ||
-    (std::is_same_v<Answer, Status>&& std::is_same_v<typename Method::Response, Empty>);
+                   (std::is_same_v<Answer, Status> && std::is_same_v<typename Method::Response, Empty>);
 
 template <class T>
 struct TaskValue : std::false_type {};

@@ -23,7 +23,7 @@ std::string percent(double share) {
 
 // `kind` is "Zone" or "Machine".
 void warn_of_small(const Ring& ring, const std::vector<double>& share, const std::string& kind,
-                   std::string net::NodeLocation::*name_of, std::vector<std::string>& warnings) {
+                   std::string net::NodeLocation::* name_of, std::vector<std::string>& warnings) {
   struct Sum {
     double capacity = 0, share = 0;  // of the total
   };
@@ -124,9 +124,8 @@ RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t cop
   };
   RingPreview result{.moved = bytes(moved), .share = share(moved), .ideal = least_moved(before, after, copies)};
   for (const auto& [nodes, count] : counts) result.moves.push_back({nodes.first, nodes.second, bytes(count)});
-  std::ranges::stable_sort(result.moves, std::greater(), [&counts](const RingPreview::Move& move) {
-    return counts.at({move.from, move.to});
-  });
+  std::ranges::stable_sort(result.moves, std::greater(),
+                           [&counts](const RingPreview::Move& move) { return counts.at({move.from, move.to}); });
   std::vector<std::string> now = placement_warnings(before, copies);
   for (std::string& warning : placement_warnings(after, copies))
     if (std::find(now.begin(), now.end(), warning) == now.end()) result.warnings.push_back(std::move(warning));

@@ -32,8 +32,7 @@ Error refusal_of(const Response& response) {
   for (const char* name : {"Code", "Message"})
     if (const std::string part = xml_text(response.text, name); !part.empty())
       text += ": " + part.substr(0, kServerMessageMax);
-  std::replace_if(
-      text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
+  std::replace_if(text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
   const std::uint64_t wait_s = http::parse_number(response.header("retry-after")).value_or(0);
   return Error(code_of_refusal(response.status, xml_text(response.text, "Code")), text)
       .with_retry_after(static_cast<std::uint32_t>(1000 * std::min(wait_s, kRetryAfterSecondsMax)));

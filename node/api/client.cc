@@ -176,8 +176,7 @@ void Client::resize_async(std::string path, std::uint64_t size, bool only_extend
                           Condition only_if) {
   node::FileEdit edit{.size_min = size};
   if (!only_extend) edit.size = size;
-  core_->start(
-      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit, only_if); }, version_of);
+  core_->start(std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit, only_if); }, version_of);
 }
 
 Result<Version> Client::punch_hole(std::string path, std::uint64_t offset, std::uint64_t length, Condition only_if) {
@@ -187,8 +186,7 @@ void Client::punch_hole_async(std::string path, std::uint64_t offset, std::uint6
                               Condition only_if) {
   node::FileEdit edit;
   if (length > 0) edit.holes.push_back({offset, length});
-  core_->start(
-      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit, only_if); }, version_of);
+  core_->start(std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit, only_if); }, version_of);
 }
 
 Result<Offset> Client::seek(std::string path, std::uint64_t offset, Seek what) {

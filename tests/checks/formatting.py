@@ -9,9 +9,9 @@ FINDING = re.compile(r"^(.*?):(\d+):\d+: (?:error|warning): code should be clang
 
 def run(tree):
     # Other versions format differently.
-    program = shutil.which("clang-format-14")
+    program = shutil.which("clang-format-22")
     if program is None:
-        yield "clang-format-14 is missing; scripts/setup installs it"
+        yield "clang-format-22 is missing; scripts/setup installs it"
         return
     paths = tree.files(".h", ".cc")
     for start in range(0, len(paths), 50):
@@ -22,6 +22,6 @@ def run(tree):
         for path, line in FINDING.findall(done.stderr):
             first.setdefault(path, line)
         for path, line in first.items():
-            yield f"{path}:{line}: not formatted; run clang-format-14 -i {path}"
+            yield f"{path}:{line}: not formatted; run clang-format-22 -i {path}"
         if done.returncode != 0 and not first:
             yield done.stderr.strip() or "clang-format failed"

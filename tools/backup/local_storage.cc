@@ -31,7 +31,7 @@ Result<remote::Descriptor> open_local(const std::string& path, int flags) {
 // `damaged` unless it is a regular file of at most this size.
 Result<ByteVector> read_local(const std::string& path, std::size_t bytes_max) {
   ASSIGN_OR_RETURN(const remote::Descriptor file, open_local(path, O_RDONLY));
-  struct stat about {};
+  struct stat about{};
   if (::fstat(file.number(), &about) != 0) return local_error(errno, "read", path);
   if (!S_ISREG(about.st_mode) || static_cast<std::uint64_t>(about.st_size) > bytes_max)
     return Error(Code::damaged, path + " is too large, or not a regular file");
@@ -96,7 +96,7 @@ Status sync_file_system(const remote::Descriptor& descriptor) {
 }
 
 bool local_exists(const std::string& path) {
-  struct stat about {};
+  struct stat about{};
   return ::lstat(path.c_str(), &about) == 0;
 }
 
@@ -134,7 +134,7 @@ class LocalStorage final : public Storage {
   }
 
   Result<std::uint64_t> size_of(const Id& name) override {
-    struct stat about {};
+    struct stat about{};
     if (::lstat(path(object_file(name)).c_str(), &about) != 0) return Code::not_found;
     return static_cast<std::uint64_t>(about.st_size);
   }

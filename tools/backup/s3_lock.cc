@@ -22,7 +22,7 @@ constexpr Duration kLockReleasedWithin = seconds(5);
 // Equal for processes that see each other's ids. Empty if it is unknown.
 std::string process_space() {
   const auto boot = cli::read_option_file("/proc/sys/kernel/random/boot_id");
-  struct stat space {};
+  struct stat space{};
   if (!boot.ok() || ::stat("/proc/self/ns/pid", &space) != 0) return std::string();
   return sha256(as_bytes(*boot + std::to_string(space.st_ino))).hex().substr(0, 16);
 }

@@ -20,7 +20,7 @@ using nlohmann::json;
 using remote::ClusterState;
 using remote::Remote;
 
-template <net::WorkReport node::ClusterSummary::*kWork>
+template <net::WorkReport node::ClusterSummary::* kWork>
 Task<Status> show_work(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   const net::WorkReport& work = state.*kWork;

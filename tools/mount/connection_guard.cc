@@ -26,7 +26,7 @@ constexpr std::string_view kGuardName = "fuse-guard";
 
 int open_abort_file(const std::string& mountpoint) {
   // Without a request to the file system, which this thread serves.
-  struct statx root {};
+  struct statx root{};
   if (::statx(AT_FDCWD, mountpoint.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return -1;
   const std::string name = std::to_string(root.stx_dev_minor) + "/abort";
   int file = ::open(("/sys/fs/fuse/connections/" + name).c_str(), O_WRONLY | O_CLOEXEC);

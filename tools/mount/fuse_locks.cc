@@ -72,7 +72,7 @@ Task<void> test_lock(FuseServer& server, fuse_req_t request, node::MountedInode&
   const AdvisoryLock wanted = range_of(info, range);
   auto found = co_await server.open_files().locks().test_lock(use_of(info), wanted);
   if (!found.ok()) co_return fail(request, found.error());
-  struct flock out {};
+  struct flock out{};
   out.l_type = F_UNLCK;
   if (*found) {
     const AdvisoryLock& lock = **found;

@@ -430,7 +430,7 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
   // Programs compare it with the sizes of files.
   auto known = co_await server.files().policy_of(inode);
   const node::FilePolicy policy = known.ok() ? *known : node::FilePolicy();
-  struct statvfs out {};
+  struct statvfs out{};
   out.f_bsize = out.f_frsize = 4 * kKiB;
   out.f_blocks = space->capacity(policy).for_files / out.f_frsize;
   out.f_bfree = out.f_bavail = space->left(policy).for_files / out.f_frsize;

@@ -89,7 +89,7 @@ timespec time_of(node::FileTime time) {
 }
 
 struct stat stat_of(const node::FileStatus& status) {
-  struct stat out {};
+  struct stat out{};
   out.st_ino = status.number;
   out.st_mode = status.mode;
   for (const auto& [bits, type] : kTypes)

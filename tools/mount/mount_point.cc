@@ -44,13 +44,13 @@ Result<std::string> prepare_mount_point(const std::string& directory) {
   if (::access("/dev/fuse", F_OK) != 0)
     return Error(Code::unsupported, "FUSE is not available: /dev/fuse does not exist (try 'modprobe fuse')");
   // Asks the process of an earlier mount even if the kernel has cached the attributes: the process may be gone.
-  struct statx current {};
+  struct statx current{};
   const bool fails = ::statx(AT_FDCWD, directory.c_str(), AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &current) != 0;
   if (fails && errno == ENOENT)
     return Error(Code::not_found, "cannot mount at " + directory + ": it does not exist ('mkdir -p' creates it)");
   if (fails && (errno == ENOTCONN || errno == ECONNABORTED)) RETURN_IF_ERROR(unmount(directory, true));
   char resolved[PATH_MAX];
-  struct stat status {};
+  struct stat status{};
   if (::realpath(directory.c_str(), resolved) == nullptr || ::stat(resolved, &status) != 0)
     return system_error("cannot mount at " + directory);
   if (!S_ISDIR(status.st_mode)) return Error(Code::not_directory, "cannot mount at " + directory + ": not a directory");
@@ -59,7 +59,7 @@ Result<std::string> prepare_mount_point(const std::string& directory) {
 
 void raise_read_ahead(const std::string& directory) {
   // Without a request to the file system, which this thread serves.
-  struct statx root {};
+  struct statx root{};
   if (::statx(AT_FDCWD, directory.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return;
   const std::string device = std::to_string(root.stx_dev_major) + ":" + std::to_string(root.stx_dev_minor);
   std::ofstream("/sys/class/bdi/" + device + "/read_ahead_kb") << kReadAheadKib;

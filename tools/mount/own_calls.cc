@@ -33,8 +33,7 @@ bool ask_until_taken(const std::string& path) {
   const int file = ::open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
   if (file < 0) return false;
   for (int question = 0; question < kQuestionsMax; ++question) {
-    struct statx replied {
-    }, kept{};
+    struct statx replied{}, kept{};
     if (::statx(file, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &replied) != 0) break;
     if (::statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &kept) != 0) break;
     if (kept.stx_size == replied.stx_size) break;
@@ -84,7 +83,7 @@ void OwnCalls::move(const node::MountedInode& directory, int thread) {
 
 Task<void> OwnCalls::look_up(std::string path, int thread) {
   std::function<void()> call = [&path] {
-    struct stat status {};
+    struct stat status{};
     for (int tries = 0; tries < kQuestionsMax && ::lstat(path.c_str(), &status) != 0 && errno == ESTALE; ++tries)
       std::this_thread::yield();
   };

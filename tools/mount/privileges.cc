@@ -15,8 +15,7 @@ constexpr std::string_view kCapabilitiesXattr = "security.capability";
 
 // Any user has all capabilities in a user namespace of their own.
 bool is_in_own_namespace(int thread) {
-  struct stat own {
-  }, other{};
+  struct stat own{}, other{};
   const std::string path = "/proc/" + std::to_string(thread) + "/ns/user";
   return ::stat("/proc/self/ns/user", &own) != 0 || ::stat(path.c_str(), &other) != 0 || own.st_ino != other.st_ino;
 }

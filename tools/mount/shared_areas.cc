@@ -22,8 +22,8 @@ static_assert(offsetof(preload::Area, server) == 0);
 // Asks no file system: the file could be in this mount.
 bool is_memory_of(int file, uid_t user) {
   const int sample = ::memfd_create("sample", MFD_CLOEXEC);
-  struct statx found {};
-  struct statx memory {};
+  struct statx found{};
+  struct statx memory{};
   constexpr int kFlags = AT_EMPTY_PATH | AT_STATX_DONT_SYNC;
   const bool known = ::statx(file, "", kFlags, STATX_TYPE | STATX_UID, &found) == 0 &&
                      ::statx(sample, "", kFlags, STATX_TYPE, &memory) == 0;

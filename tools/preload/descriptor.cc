@@ -40,7 +40,7 @@ std::int64_t now() {
 // The size that the kernel has, without a request. Nothing for what cannot be a file in a mount: a driver of a device
 // could take the number of the call for one of its own.
 std::optional<std::uint64_t> cached_size(int file) {
-  struct statx status {};
+  struct statx status{};
   if (::statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_SIZE, &status) != 0) return std::nullopt;
   if (!S_ISREG(status.stx_mode) || status.stx_dev_major != 0) return std::nullopt;
   return status.stx_size;
@@ -65,7 +65,7 @@ bool is_in_mount(int file) {
 // something else has changed its attributes meanwhile. Returns an error number.
 int announce_growth(int file, std::uint64_t end) {
   for (unsigned tries = 0; tries < kGrowthTriesMax; ++tries) {
-    struct statx status {};
+    struct statx status{};
     if (::statx(file, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status) != 0) return errno;
     end = std::min<std::uint64_t>(end, status.stx_size);
     if (cached_size(file).value_or(0) >= end) break;

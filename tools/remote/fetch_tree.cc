@@ -122,7 +122,7 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, TreeEn
     co_return true;
   }
   if (inode.links > 1 && links_.add(inode.id, here)) co_return true;
-  struct stat about {};
+  struct stat about{};
   if (resume_ && ::lstat(here.c_str(), &about) == 0 && unchanged(inode, about, std::string())) {
     ++done_.skipped;
     co_return true;

@@ -73,13 +73,13 @@ Result<Descriptor> open_to_read(const std::string& path) {
   int number = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (number < 0) return local_error(errno, "read", local_file(path));
   Descriptor descriptor(number, true, local_file(path));
-  struct stat about {};
+  struct stat about{};
   if (::fstat(number, &about) == 0 && S_ISDIR(about.st_mode)) return local_error(EISDIR, "read", descriptor.name());
   return descriptor;
 }
 
 DescriptorSource::DescriptorSource(Env& env, Descriptor descriptor) : env_(env), descriptor_(std::move(descriptor)) {
-  struct stat about {};
+  struct stat about{};
   if (::fstat(descriptor_.number(), &about) != 0 || !S_ISREG(about.st_mode)) return;
   regular_ = true;
   size_ = static_cast<std::uint64_t>(about.st_size);
@@ -150,7 +150,7 @@ FileSink::FileSink(Env& env, std::string path, std::string temporary, Descriptor
     : env_(env), path_(std::move(path)), temporary_(std::move(temporary)), descriptor_(std::move(descriptor)) {}
 
 Result<std::unique_ptr<FileSink>> FileSink::create(Env& env, std::string path) {
-  struct stat about {};
+  struct stat about{};
   if (::stat(path.c_str(), &about) == 0 && S_ISDIR(about.st_mode))
     return local_error(EISDIR, "write", local_file(path));
   // The temporary name is not derived from the file name, which may already have the maximum length.
@@ -167,7 +167,7 @@ Result<std::unique_ptr<FileSink>> FileSink::resume(Env& env, std::string path, s
   Descriptor descriptor(number, true, local_file(path));
   if (::flock(number, LOCK_EX | LOCK_NB) != 0)
     return Error(Code::in_use, "cannot write " + local_file(path) + ": another process fetches it");
-  struct stat about {};
+  struct stat about{};
   if (::fstat(number, &about) != 0) return local_error(errno, "write", local_file(path));
   std::unique_ptr<FileSink> sink(new FileSink(env, std::move(path), std::move(partial), std::move(descriptor)));
   sink->end_ = static_cast<std::uint64_t>(about.st_size);

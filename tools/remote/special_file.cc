@@ -51,7 +51,7 @@ Task<Status> store_special(Remote& to, node::TreeWriter& writer, struct stat abo
 }
 
 Status fetch_special(Random& random, const node::Inode& inode, const std::string& here, Transfer& done) {
-  struct stat about {};
+  struct stat about{};
   if (::lstat(here.c_str(), &about) == 0 && unchanged(inode, about, std::string())) return Status();
   if (is_device(inode.type) && !done.privileged) {
     ++done.special_files;
@@ -75,7 +75,7 @@ Task<Status> store_link(Remote& to, node::TreeWriter& writer, std::string source
   std::error_code error;
   std::string target = std::filesystem::read_symlink(source, error).string();
   if (error) co_return done.unreadable(local_error(error.value(), "read", local_file(source)));
-  struct stat about {};
+  struct stat about{};
   if (::lstat(source.c_str(), &about) != 0) co_return done.unreadable(local_error(errno, "read", local_file(source)));
   const auto stored = co_await store_without_content(writer, about, std::move(target), path, if_absent);
   if (!stored.ok()) co_return to.failed(Attempt::create, path, stored.error());
@@ -92,8 +92,7 @@ Status fetch_link(Random& random, const node::Inode& inode, const std::string& h
 }
 
 Status fetch_hard_link(Random& random, const std::string& existing, const std::string& here) {
-  struct stat file {
-  }, there{};
+  struct stat file{}, there{};
   const bool same = ::lstat(existing.c_str(), &file) == 0 && ::lstat(here.c_str(), &there) == 0 &&
                     file.st_dev == there.st_dev && file.st_ino == there.st_ino;
   if (same) return Status();

@@ -152,7 +152,7 @@ class SmallFiles {
  private:
   struct File {
     std::string source, path;
-    struct stat about {};
+    struct stat about{};
     std::vector<node::Xattr> xattrs;
   };
   using Pending = std::vector<File>;
@@ -317,7 +317,7 @@ class StoreWalk {
 };
 
 Task<Status> StoreWalk::run(std::string source, std::string path) {
-  struct stat about {};
+  struct stat about{};
   if (::stat(source.c_str(), &about) != 0) co_return local_error(errno, "read", "local directory " + source);
   bool exists = false;
   if (parameters_.preview) {
@@ -441,7 +441,7 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
 }
 
 Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known known, std::size_t depth) {
-  struct stat about {};
+  struct stat about{};
   std::error_code error;
   std::string link;
   bool readable = ::lstat(source.c_str(), &about) == 0;

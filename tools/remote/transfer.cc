@@ -71,7 +71,7 @@ std::string partial_file(const std::string& target, const node::Inode& inode) {
 
 // Continues where an earlier attempt was interrupted. `there`: the file as it was just found.
 Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node::Inode there, Transfer& done) {
-  struct stat here {};
+  struct stat here{};
   if (::lstat(target.c_str(), &here) == 0 && unchanged(there, here, std::string())) {
     ++done.skipped;
     co_return Status();
@@ -115,7 +115,7 @@ Task<Status> store_file(Remote& to, std::string source, std::string path, StoreP
   if (!descriptor.ok()) co_return done.unreadable(descriptor.error());
   node::StoreOptions options;
   options.attributes = new_attributes(to.env, kNewFileMode);
-  struct stat about {};
+  struct stat about{};
   if (source != "-" && ::fstat(descriptor->number(), &about) == 0) {
     auto xattrs = xattrs_of(source);
     if (!xattrs.ok()) co_return done.unreadable(xattrs.error());

@@ -213,8 +213,7 @@ class ContentSearch {
 };
 
 bool is_ledger_time(std::string text) {
-  std::ranges::replace_if(
-      text, [](char c) { return c >= '0' && c <= '9'; }, '0');
+  std::ranges::replace_if(text, [](char c) { return c >= '0' && c <= '9'; }, '0');
   return text == "0000-00-00" || text == "0000-00-00 00:00:00" || text == "0000-00-00 00:00:00.000000";
 }
 

@@ -87,7 +87,7 @@ void add_forecast_rows(const net::PartitionForecast& forecast, const node::NodeN
   for (const net::SurveyedReplica& replica : forecast.replicas) {
     const bool used = !forecast.empty && &replica == &forecast.replicas.front();
     std::string loss = replica.damaged ? "(damaged or outdated: not used)" : "(has no newer data: not used)";
-    auto count = [&replica](std::uint64_t net::ReplicaContent::*field) {
+    auto count = [&replica](std::uint64_t net::ReplicaContent::* field) {
       return replica.content ? std::to_string(*replica.content.*field) : "-";
     };
     table.row({used ? number : "", names(replica.node), count(&net::ReplicaContent::files),

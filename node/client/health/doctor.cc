@@ -494,7 +494,7 @@ class Doctor {
             ? "repair or replace the nodes that are impaired"
             : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
               "check that all machines reach each other, and add nodes or free space in the smallest zone or machine";
-    auto check = [&](std::uint8_t FailureTolerance::*level, const char* one, const char* many) {
+    auto check = [&](std::uint8_t FailureTolerance::* level, const char* one, const char* many) {
       const bool majority = state_.metadata_tolerates.*level < metadata.*level;
       if (!majority && state_.degraded_chunks_tolerate.*level >= chunks.*level) return false;
       const bool by_code = !majority && level == &FailureTolerance::zones && state_.counts.coded > 0 && !any_dead();

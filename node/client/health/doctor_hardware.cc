@@ -78,7 +78,7 @@ void find_unencrypted(const ClusterSummary& state, std::vector<Finding>& finding
 }
 
 // Nodes on one device count once, so they are never compared with each other.
-void find_slow_disks(const ClusterSummary& state, net::StorageReport net::DiskReport::*storage,
+void find_slow_disks(const ClusterSummary& state, net::StorageReport net::DiskReport::* storage,
                      const std::string& content, std::vector<Finding>& findings) {
   using Device = std::pair<std::uint64_t, std::vector<std::string>>;
   std::map<std::string, std::map<Device, const net::DiskReport*>> classes;

@@ -21,7 +21,7 @@ std::size_t ClusterSpace::count_disks(std::size_t per_machine) const {
   return count;
 }
 
-ClusterSpace::Usable ClusterSpace::usable(const FilePolicy& policy, std::uint64_t DiskBytes::*bytes) const {
+ClusterSpace::Usable ClusterSpace::usable(const FilePolicy& policy, std::uint64_t DiskBytes::* bytes) const {
   const chunker::CodePolicy code = policy.chunks.code;
   const std::size_t all_disks = count_disks(SIZE_MAX), shards = static_cast<std::size_t>(code.shards());
   const bool coded = code.coded() && shards <= all_disks;

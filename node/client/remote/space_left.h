@@ -36,7 +36,7 @@ class ClusterSpace {
   struct DiskBytes {
     std::uint64_t capacity = 0, left = 0;
   };
-  Usable usable(const FilePolicy& policy, std::uint64_t DiskBytes::*bytes) const;
+  Usable usable(const FilePolicy& policy, std::uint64_t DiskBytes::* bytes) const;
   // Counts at most `per_machine` disks of each machine.
   std::size_t count_disks(std::size_t per_machine) const;
 

@@ -161,7 +161,7 @@ Instant MaintenanceScanner::next_check() {
   return std::min<Instant>(looked_at_ + present_period(options_), records_.next_check(looked_at_));
 }
 
-Status MaintenanceScanner::first_error(Status Watched::*result) const {
+Status MaintenanceScanner::first_error(Status Watched::* result) const {
   Status first;
   for (const auto& [partition, watched] : watched_) keep_job_error(first, watched.*result);
   return first;

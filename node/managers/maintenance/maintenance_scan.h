@@ -75,7 +75,7 @@ class MaintenanceScanner {
   Task<JobRun> collect_garbage();
   Task<void> collect(dht::PartitionNumber partition, Garbage garbage);
   // The first error among the partitions that this node leads.
-  Status first_error(Status Watched::*result) const;
+  Status first_error(Status Watched::* result) const;
   // When partitions may be due again, unless wake() is called.
   Instant next_check();
   void follow_leaderships();

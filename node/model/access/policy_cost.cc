@@ -58,7 +58,7 @@ GrantWeight weight_of(const PolicyStatement& statement, std::size_t text_bytes) 
 
 // The sum of a field over as many principals as can name one key.
 std::uint64_t sum_of_largest(const std::map<std::string_view, GrantWeight>& weights,
-                             std::uint64_t GrantWeight::*field) {
+                             std::uint64_t GrantWeight::* field) {
   std::vector<std::uint64_t> values;
   for (const auto& each : weights) values.push_back(each.second.*field);
   std::ranges::sort(values, std::greater());
@@ -99,7 +99,7 @@ std::uint64_t policy_cost(const std::vector<PolicyStatement>& statements, std::s
     for (const std::string& principal : each.principals)
       (principal == "*" || principal == "root" ? common : named[principal]).add(weight);
   }
-  auto for_one_key = [&](std::uint64_t GrantWeight::*field) {
+  auto for_one_key = [&](std::uint64_t GrantWeight::* field) {
     return std::min(all.*field, common.*field + sum_of_largest(named, field));
   };
   const std::uint64_t directories = std::min<std::uint64_t>(for_one_key(&GrantWeight::directories), kAccessRulesMax);

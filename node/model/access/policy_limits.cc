@@ -13,9 +13,8 @@ namespace vnetfs::node {
 namespace {
 
 template <char kLetter>
-constexpr ActionSet kWithdrawing = actions_where([](const S3Action& action) {
-  return action.withdraws.find(kLetter) != std::string_view::npos;
-});
+constexpr ActionSet kWithdrawing =
+    actions_where([](const S3Action& action) { return action.withdraws.find(kLetter) != std::string_view::npos; });
 
 ActionSet actions_withdrawing(Permission permission, bool versions) {
   if (permission == Permission::read) return kWithdrawing<'r'> | (versions ? kWithdrawing<'v'> : 0);

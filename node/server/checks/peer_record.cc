@@ -68,7 +68,7 @@ void PeerRecord::add(const CheckResult& result, Instant now) {
 }
 
 // The mean covers occasional delays, and the latest time one that has just begun.
-Duration PeerRecord::level(Duration CheckResult::*time) const {
+Duration PeerRecord::level(Duration CheckResult::* time) const {
   Duration sum{0};
   for (const Check& check : checks_) sum += check.result.*time;
   return std::max<Duration>(sum / std::ssize(checks_), checks_.back().result.*time);
@@ -110,7 +110,7 @@ bool PeerRecord::disk_has_slowed() const {
 }
 
 std::optional<net::Impairment> PeerRecord::judge(const CheckResult& result, const PeerRecord& reference) const {
-  auto limit = [&reference](Duration least, Duration usual, Duration CheckResult::*time) {
+  auto limit = [&reference](Duration least, Duration usual, Duration CheckResult::* time) {
     return std::max({least, kTimesUsual * usual, kTimesReference * reference.level(time)});
   };
   if (result.outcome == CheckOutcome::no_connection) return net::Impairment::unreachable;

@@ -50,7 +50,7 @@ class PeerRecord {
     std::optional<net::Impairment> failure;
     Duration weight{0};  // of its failure
   };
-  Duration level(Duration CheckResult::*time) const;
+  Duration level(Duration CheckResult::* time) const;
   std::optional<net::Impairment> judge(const CheckResult& result, const PeerRecord& reference) const;
   bool judge_latest(const PeerRecord& reference, Duration round);
   // The mean of the last seconds.

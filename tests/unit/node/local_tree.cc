@@ -84,7 +84,7 @@ Result<std::string> LocalTree::read(const std::string& path) {
 }
 
 Result<LocalNode> LocalTree::stat(const std::string& path, bool follow) {
-  struct stat found {};
+  struct stat found{};
   int result = follow ? ::stat(at(path).c_str(), &found) : ::lstat(at(path).c_str(), &found);
   if (result != 0) return error_of(errno);
   LocalNode node;

@@ -110,17 +110,16 @@ inline Task<Status> set_policy(Env& env, MountedCluster cluster) {
 
 // Runs the body with one or two mounts.
 template <class Body>
-requires std::is_invocable_v<Body, Env&, FakeKernel&> Task<Status> run_mounted(Env& env, MountedCluster cluster,
-                                                                               Body body) {
+  requires std::is_invocable_v<Body, Env&, FakeKernel&>
+Task<Status> run_mounted(Env& env, MountedCluster cluster, Body body) {
   FakeKernel kernel(env, cluster);
   CO_RETURN_IF_ERROR(co_await kernel.start());
   CO_RETURN_IF_ERROR(co_await body(env, kernel));
   co_return co_await kernel.stop();
 }
 template <class Body>
-requires std::is_invocable_v<Body, Env&, FakeKernel&, FakeKernel&> Task<Status> run_mounted(Env& env,
-                                                                                            MountedCluster cluster,
-                                                                                            Body body) {
+  requires std::is_invocable_v<Body, Env&, FakeKernel&, FakeKernel&>
+Task<Status> run_mounted(Env& env, MountedCluster cluster, Body body) {
   FakeKernel one(env, cluster), two(env, cluster);
   CO_RETURN_IF_ERROR(co_await one.start());
   CO_RETURN_IF_ERROR(co_await two.start());
@@ -130,8 +129,8 @@ requires std::is_invocable_v<Body, Env&, FakeKernel&, FakeKernel&> Task<Status> 
 }
 // The body makes its own.
 template <class Body>
-requires std::is_invocable_v<Body, Env&, MountedCluster> Task<Status> run_mounted(Env& env, MountedCluster cluster,
-                                                                                  Body body) {
+  requires std::is_invocable_v<Body, Env&, MountedCluster>
+Task<Status> run_mounted(Env& env, MountedCluster cluster, Body body) {
   return body(env, std::move(cluster));
 }
 

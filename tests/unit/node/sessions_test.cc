@@ -251,8 +251,7 @@ TEST_CASE("a file that was moved out of reach is accessible only while a session
 TEST_CASE("a session lasts as long as its client renews it, and ends soon afterwards") {
   SessionRig rig;
   const Id busy = rig.open_session(1), silent = rig.open_session(2);
-  SessionWatch watch(
-      rig.machine.env(), rig.led, [&rig] { return rig.partitions.count(); }, rig.sessions.registry());
+  SessionWatch watch(rig.machine.env(), rig.led, [&rig] { return rig.partitions.count(); }, rig.sessions.registry());
   auto exists = [&](const Id& id) {
     return *rig.run([&](Env&) { return rig.sessions.registry().exists(id, seconds(1)); });
   };
@@ -280,8 +279,7 @@ TEST_CASE("a new leader continues to count how long a session has been silent, e
   SessionRig rig;
   const Id silent = rig.open_session(1);
   ChangingRole replicas(rig.led);
-  SessionWatch watch(
-      rig.machine.env(), replicas, [&rig] { return rig.partitions.count(); }, rig.sessions.registry());
+  SessionWatch watch(rig.machine.env(), replicas, [&rig] { return rig.partitions.count(); }, rig.sessions.registry());
   auto exists_after = [&](dht::raft::Role role, Duration time) {
     replicas.role = role;
     rig.world.run_for(time);

@@ -175,7 +175,7 @@ TEST_CASE("a read waits for unreachable holders unless they are dead") {
   for (const bool copy : {false, true}) {
     StripeRig coded;
     if (copy) coded.to_copy();
-    auto set = [&coded](bool MemoryHolders::Node::*flag, bool value) {
+    auto set = [&coded](bool MemoryHolders::Node::* flag, bool value) {
       for (std::size_t i = 1; i <= 6; ++i) coded.holders.node(i).*flag = value;
     };
     set(&MemoryHolders::Node::dead, true);
