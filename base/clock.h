@@ -2,9 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "base/time.h"
-#include "base/unique_function.h"
 
 namespace vnetfs {
 
@@ -24,7 +24,7 @@ class Clock {
   virtual WallTime wall_now() const = 0;
 
   // Calls `action` on the loop thread, not before `at` and never inside this call.
-  virtual TimerId call_at(Instant at, UniqueFunction<void()> action) = 0;
+  virtual TimerId call_at(Instant at, std::move_only_function<void()> action) = 0;
   // Destroys the action without running it. No effect if it has run already.
   virtual void cancel(TimerId timer) = 0;
 

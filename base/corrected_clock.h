@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 
 #include "base/delegating_env.h"
@@ -22,7 +23,7 @@ class CorrectedClock final : public Clock {
     const Duration ahead = error_of(own);
     return std::chrono::abs(ahead) < kErrorTolerated ? own : own - ahead;
   }
-  TimerId call_at(Instant at, UniqueFunction<void()> action) override {
+  TimerId call_at(Instant at, std::move_only_function<void()> action) override {
     return machine_.call_at(at, std::move(action));
   }
   void cancel(TimerId timer) override { machine_.cancel(timer); }

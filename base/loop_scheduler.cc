@@ -101,9 +101,9 @@ struct LoopScheduler::State {
   std::shared_ptr<Party> party_of(LoopPayer payer);
 
   int slices_posted = 0;
-  std::deque<UniqueFunction<void()>> slices_due;  // beyond those
+  std::deque<std::move_only_function<void()>> slices_due;  // beyond those
 
-  void post_slice(UniqueFunction<void()> slice) {
+  void post_slice(std::move_only_function<void()> slice) {
     if (slices_posted == kSlicesPostedMax) return slices_due.push_back(std::move(slice));
     ++slices_posted;
     asio::post(loop.context(), [this, slice = std::move(slice)]() mutable {
@@ -115,11 +115,11 @@ struct LoopScheduler::State {
     });
   }
 
-  std::map<std::uint64_t, UniqueFunction<void()>> slices_paused;
+  std::map<std::uint64_t, std::move_only_function<void()>> slices_paused;
   std::uint64_t pauses = 0;
   bool may_pause = true;
 
-  void post_slice_at(Instant due, UniqueFunction<void()> slice) {
+  void post_slice_at(Instant due, std::move_only_function<void()> slice) {
     if (!may_pause) return post_slice(std::move(slice));
     slices_paused.emplace(++pauses, std::move(slice));
     clock.call_at(due, [this, pause = pauses] { post_slice(std::move(slices_paused.extract(pause).mapped())); });

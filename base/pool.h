@@ -1,12 +1,12 @@
 // Threads for long computations: hashing, compression, encryption, erasure coding.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <type_traits>
 #include <utility>
 
 #include "base/loop.h"
-#include "base/unique_function.h"
 
 namespace vnetfs {
 
@@ -17,7 +17,7 @@ class Pool {
 
   // Runs `work` on a pool thread (in simulation: immediately), then `done` on the loop thread. Work starts in the order
   // of submission. The queue has no limit of its own: callers limit what they submit.
-  virtual void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) = 0;
+  virtual void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) = 0;
 
   // Whether one job should compute an MD5 and some SHA-256, instead of one job each (Md5::can_stitch()). Callers ask
   // the pool, so that a simulated run does not depend on the real processor.
@@ -30,7 +30,7 @@ class Pool {
     std::optional<std::invoke_result_t<F&>> result;
     auto job = [&work, &result] { result.emplace(work()); };
     auto done = [&wait_point] { wait_point.wake(); };
-    submit(UniqueFunction<void()>(job), UniqueFunction<void()>(done));
+    submit(std::move_only_function<void()>(job), std::move_only_function<void()>(done));
     co_await wait_point.wait_uncancellable();
     co_return std::move(*result);
   }

@@ -2,6 +2,7 @@
 // docs/design/rest.md.
 #pragma once
 
+#include <functional>
 #include <list>
 
 #include "base/clock.h"
@@ -36,7 +37,7 @@ class Rest {
 // A timer for work that can wait while nothing happens.
 class RoutineTimer {
  public:
-  RoutineTimer(Clock& clock, Rest& rest, UniqueFunction<void()> action)
+  RoutineTimer(Clock& clock, Rest& rest, std::move_only_function<void()> action)
       : clock_(clock), rest_(rest), action_(std::move(action)) {}
   ~RoutineTimer() { cancel(); }
   RoutineTimer(const RoutineTimer&) = delete;
@@ -53,7 +54,7 @@ class RoutineTimer {
 
   Clock& clock_;
   Rest& rest_;
-  UniqueFunction<void()> action_;
+  std::move_only_function<void()> action_;
   TimerId timer_ = kNoTimer;
   Instant at_;
   bool postponed_ = false;

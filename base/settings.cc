@@ -78,7 +78,7 @@ void Settings::flag(std::string name, bool& value, std::string help) {
 }
 
 void Settings::add_number(std::string name, std::int64_t initial, std::int64_t least, std::int64_t most,
-                          std::string help, UniqueFunction<void(std::int64_t)> store) {
+                          std::string help, std::move_only_function<void(std::int64_t)> store) {
   auto parse = [least, most, store = std::move(store)](const std::string& given) mutable -> Status {
     std::int64_t number = 0;
     auto [end, failure] = std::from_chars(given.data(), given.data() + given.size(), number);
@@ -113,7 +113,7 @@ void Settings::address(std::string name, Address& value, std::string help) {
 }
 
 void Settings::add_choice(std::string name, std::vector<std::string> words, std::size_t initial, std::string help,
-                          UniqueFunction<void(std::size_t)> store) {
+                          std::move_only_function<void(std::size_t)> store) {
   std::string listed;
   for (const std::string& word : words) listed.append(listed.empty() ? "" : "|").append(word);
   auto parse = [words, listed, store = std::move(store)](const std::string& given) mutable -> Status {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <span>
 #include <string>
@@ -12,7 +13,6 @@
 #include "base/network.h"
 #include "base/result.h"
 #include "base/time.h"
-#include "base/unique_function.h"
 
 namespace vnetfs {
 
@@ -20,7 +20,7 @@ namespace vnetfs {
 // written like-this. Errors are `bad_config` and name the setting.
 class Settings {
  public:
-  using Check = UniqueFunction<Status(const std::string& value)>;
+  using Check = std::move_only_function<Status(const std::string& value)>;
 
   void text(std::string name, std::string& value, std::string help, Check check = Check());
   // A text for which the help shows `value_name`: FILE or DIR.
@@ -85,9 +85,9 @@ class Settings {
 
   void add(Setting setting);
   void add_number(std::string name, std::int64_t initial, std::int64_t least, std::int64_t most, std::string help,
-                  UniqueFunction<void(std::int64_t)> store);
+                  std::move_only_function<void(std::int64_t)> store);
   void add_choice(std::string name, std::vector<std::string> words, std::size_t initial, std::string help,
-                  UniqueFunction<void(std::size_t)> store);
+                  std::move_only_function<void(std::size_t)> store);
   Setting* find(std::string_view name);
   Error unknown(std::string_view name, std::string_view dashes) const;
   static Status set(Setting& setting, const std::string& value, Origin origin);

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "base/event.h"
 #include "base/pool.h"
-#include "base/unique_function.h"
 
 namespace vnetfs::chunker {
 
@@ -74,7 +74,7 @@ class OrderedWindow {
 
   // Submits work, and waits while the window is full. The weight counts until the consumer has released the result.
   // Returns `cancelled`, without running the work, if the task is cancelled.
-  Task<Status> put(std::size_t weight, UniqueFunction<T()> work) {
+  Task<Status> put(std::size_t weight, std::move_only_function<T()> work) {
     CHECK(!finished_);
     while (usage_->pieces >= kPiecesMin && usage_->weight + weight > weight_max_) {
       bool woken = co_await usage_->changed.wait();
@@ -89,10 +89,10 @@ class OrderedWindow {
     ++running_;
     auto run = [slot] {
       slot->result.emplace(slot->work());
-      slot->work = UniqueFunction<T()>();
+      slot->work = std::move_only_function<T()>();
     };
     auto done = [this, slot] { ended(*slot); };
-    pool_.submit(UniqueFunction<void()>(run), UniqueFunction<void()>(done));
+    pool_.submit(std::move_only_function<void()>(run), std::move_only_function<void()>(done));
     co_return Status();
   }
 
@@ -140,7 +140,7 @@ class OrderedWindow {
   struct Slot {
     std::size_t weight = 0;
     bool done = false;  // set on the loop thread; until then `result` belongs to the pool
-    UniqueFunction<T()> work;
+    std::move_only_function<T()> work;
     std::optional<T> result;
   };
 

@@ -102,7 +102,7 @@ Task<Status> Pipeline::emit() {
   auto work = [buffer = std::move(*buffer_), options]() mutable {
     return ReadyChunk{.chunk = pack(std::move(buffer), options)};
   };
-  UniqueFunction<ReadyChunk()> job(std::move(work));
+  std::move_only_function<ReadyChunk()> job(std::move(work));
   buffer_.reset();
   Status put = co_await window_.put(weight, std::move(job));
   // A chunk is missing now, so the stream is incomplete.

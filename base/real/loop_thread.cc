@@ -30,7 +30,7 @@ void LoopThread::start(Task<int> root) {
   thread_ = std::thread(std::move(body));
 }
 
-void LoopThread::post(UniqueFunction<void()> work) { asio::post(env().loop().context(), std::move(work)); }
+void LoopThread::post(std::move_only_function<void()> work) { asio::post(env().loop().context(), std::move(work)); }
 
 bool LoopThread::is_current_thread() const { return current_runner == runner_.get(); }
 

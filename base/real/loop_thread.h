@@ -1,11 +1,11 @@
 // A thread with its own event loop and Env, for programs that embed a client or a node.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <thread>
 
 #include "base/real/runner.h"
-#include "base/unique_function.h"
 
 namespace vnetfs {
 
@@ -24,7 +24,7 @@ class LoopThread {
   void start(Task<int> root);
   // Runs `work` on the thread, in the order of the calls and never inside this call. Call it from any thread, while
   // `root` runs.
-  void post(UniqueFunction<void()> work);
+  void post(std::move_only_function<void()> work);
   // True if called on this thread.
   bool is_current_thread() const;
   void join();

@@ -78,7 +78,7 @@ ProcessorTime RealClock::processor_time() const {
   return {Duration(running_ns), Duration(waiting_ns)};
 }
 
-TimerId RealClock::call_at(Instant at, UniqueFunction<void()> action) {
+TimerId RealClock::call_at(Instant at, std::move_only_function<void()> action) {
   std::uint32_t index;
   if (free_.empty()) {
     index = static_cast<std::uint32_t>(slots_.size());
@@ -134,7 +134,7 @@ void RealClock::sift_down(std::size_t position, Entry entry) {
   put(position, entry);
 }
 
-UniqueFunction<void()> RealClock::take(std::size_t position) {
+std::move_only_function<void()> RealClock::take(std::size_t position) {
   std::uint32_t index = heap_[position].slot;
   Entry last = heap_.back();
   heap_.pop_back();

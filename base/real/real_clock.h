@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -19,14 +20,14 @@ class RealClock final : public Clock {
 
   Instant now() const override;
   WallTime wall_now() const override;
-  TimerId call_at(Instant at, UniqueFunction<void()> action) override;
+  TimerId call_at(Instant at, std::move_only_function<void()> action) override;
   void cancel(TimerId timer) override;
   ProcessorTime processor_time() const override;
 
  private:
   class Alarm;
   struct Slot {
-    UniqueFunction<void()> action;
+    std::move_only_function<void()> action;
     std::size_t position = 0;  // position in the heap
     std::uint32_t generation = 1;
     bool used = false;
@@ -41,7 +42,7 @@ class RealClock final : public Clock {
   void put(std::size_t position, Entry entry);
   void sift_up(std::size_t position, Entry entry);
   void sift_down(std::size_t position, Entry entry);
-  UniqueFunction<void()> take(std::size_t position);
+  std::move_only_function<void()> take(std::size_t position);
   void run_due();
   void arm();
 

@@ -8,20 +8,21 @@ namespace vnetfs {
 
 namespace {
 struct PoolJob final : Workers::Job {
-  PoolJob(UniqueFunction<void()> w, UniqueFunction<void()> d) : work_part(std::move(w)), done_part(std::move(d)) {}
+  PoolJob(std::move_only_function<void()> w, std::move_only_function<void()> d)
+      : work_part(std::move(w)), done_part(std::move(d)) {}
   void work() override { work_part(); }
   void done() override {
     auto last = std::move(done_part);
     delete this;
     if (last) last();
   }
-  UniqueFunction<void()> work_part, done_part;
+  std::move_only_function<void()> work_part, done_part;
 };
 }  // namespace
 
 bool ThreadPool::stitches_hashes() const { return Md5::can_stitch(); }
 
-void ThreadPool::submit(UniqueFunction<void()> work, UniqueFunction<void()> done) {
+void ThreadPool::submit(std::move_only_function<void()> work, std::move_only_function<void()> done) {
   workers_.submit(*new PoolJob(std::move(work), std::move(done)));
 }
 

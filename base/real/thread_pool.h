@@ -1,6 +1,8 @@
 // The Pool of production.
 #pragma once
 
+#include <functional>
+
 #include "base/pool.h"
 #include "base/real/workers.h"
 
@@ -9,7 +11,7 @@ namespace vnetfs {
 class ThreadPool final : public Pool {
  public:
   ThreadPool(Loop& loop, std::size_t threads) : Pool(loop), workers_(loop, threads) {}
-  void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override;
+  void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) override;
   bool stitches_hashes() const override;
 
  private:

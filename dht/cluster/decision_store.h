@@ -107,7 +107,7 @@ class DecisionStore {
   Task<Status> add_secret_request(Batch& batch, Duration timeout);
   // Applies `change` to the decision about each member, again after each concurrent change. `change` returns false if
   // there is nothing to change.
-  using Change = UniqueFunction<Result<bool>(std::optional<MembershipDecision>&)>;
+  using Change = std::move_only_function<Result<bool>(std::optional<MembershipDecision>&)>;
   Task<Result<std::vector<MembershipDecision>>> decide(std::vector<NodeId> ids, Change change, Duration timeout,
                                                        std::optional<Version> as_of = std::nullopt,
                                                        std::optional<net::LevelRange> admitted = std::nullopt);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -16,7 +17,7 @@ namespace vnetfs::dht::groups {
 // the overtaken writes reads the same state and a shorter log, and nothing was acknowledged beyond that.
 class WriteQueue {
  public:
-  using Done = UniqueFunction<void(Result<wal::Lsn>)>;
+  using Done = std::move_only_function<void(Result<wal::Lsn>)>;
 
   // `positions`: of the entries that are in the log already, with this size.
   WriteQueue(GroupContext& context, Group& group, FullDisk& disk, EntryPositions positions, std::size_t bytes);

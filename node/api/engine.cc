@@ -65,7 +65,7 @@ Task<int> Engine::live(std::shared_ptr<State> state, SessionOptions options, std
   co_return 0;
 }
 
-bool Engine::post(UniqueFunction<void()> work) {
+bool Engine::post(std::move_only_function<void()> work) {
   std::lock_guard lock(state_->mutex);
   if (state_->closed) return false;
   state_->thread.post(std::move(work));

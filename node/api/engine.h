@@ -35,7 +35,7 @@ class Engine {
   template <class T>
   std::future<Result<T>> begin(Make<T> make);
   // Runs `work` on the loop thread, unless the engine has stopped.
-  void on_loop(UniqueFunction<void()> work) { (void)post(std::move(work)); }
+  void on_loop(std::move_only_function<void()> work) { (void)post(std::move(work)); }
   bool in_callback() const { return state_->thread.is_current_thread(); }
   static Error would_deadlock() {
     return Error(Code::failed, "blocking calls are not allowed in callbacks; use the asynchronous ones");
@@ -64,7 +64,7 @@ class Engine {
   template <class T>
   static Task<void> follow(State& state, Make<T> make, std::function<void(Result<T>)> done);
   // False when the engine has stopped.
-  bool post(UniqueFunction<void()> work);
+  bool post(std::move_only_function<void()> work);
 
   const std::shared_ptr<State> state_;
 };

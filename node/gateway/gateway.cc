@@ -75,7 +75,7 @@ Gateway::Gateway(Env& env, node::Node& node, GatewayOptions options)
       local_(thread_.env(), env.loop(), {options_.node, node.address()}, std::bind_front(&Gateway::hand_to_node, this)),
       lookups_(env.loop()) {}
 
-void Gateway::post_to_node(UniqueFunction<void()> work) { asio::post(env_.loop().context(), std::move(work)); }
+void Gateway::post_to_node(std::move_only_function<void()> work) { asio::post(env_.loop().context(), std::move(work)); }
 
 Result<std::shared_ptr<const TlsCertificate>> Gateway::load_certificate() const {
   if (options_.certificate.empty()) return std::shared_ptr<const TlsCertificate>();

@@ -78,7 +78,7 @@ class Gateway {
   // Runs on the node's loop.
   template <class T>
   Task<void> answer(Task<Result<T>> question, std::shared_ptr<PendingResult<T>> into);
-  void post_to_node(UniqueFunction<void()> work);
+  void post_to_node(std::move_only_function<void()> work);
 
   Env& env_;
   node::Node& node_;

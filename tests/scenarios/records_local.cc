@@ -62,7 +62,7 @@ void records_local(Run& run) {
   Dice dice = world.dice("records");
   dht::LocalPartitions partitions(std::uint32_t(1) << dice.between(1, 4));
   World* outside = &world;
-  dht::LocalNetwork network(partitions, [outside](Duration delay, UniqueFunction<void()> action) {
+  dht::LocalNetwork network(partitions, [outside](Duration delay, std::move_only_function<void()> action) {
     outside->after(delay, std::move(action));
   });
   RecordsWorkload workload(world, RecordsPlan());

@@ -16,7 +16,7 @@ struct SimClock::Timer final : ScheduledEvent {
   const std::uint32_t place;
   std::uint32_t generation = 0;
   Instant at;
-  UniqueFunction<void()> action;
+  std::move_only_function<void()> action;
 };
 
 SimClock::SimClock(Process& process) : process_(process) {}
@@ -29,7 +29,7 @@ WallTime SimClock::wall_now() const { return process_.machine().clock().wall_tim
 // Code takes no virtual time.
 ProcessorTime SimClock::processor_time() const { return {.waiting = process_.machine().faults().throttled}; }
 
-TimerId SimClock::call_at(Instant at, UniqueFunction<void()> action) {
+TimerId SimClock::call_at(Instant at, std::move_only_function<void()> action) {
   if (free_.empty()) {
     auto place = static_cast<std::uint32_t>(timers_.size());
     timers_.push_back(std::make_unique<Timer>(*this, place));

@@ -1,6 +1,7 @@
 // Env's clock: the timers of one process, on the clock of its machine.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -18,7 +19,7 @@ class SimClock final : public Clock {
 
   Instant now() const override;
   WallTime wall_now() const override;
-  TimerId call_at(Instant at, UniqueFunction<void()> action) override;
+  TimerId call_at(Instant at, std::move_only_function<void()> action) override;
   void cancel(TimerId timer) override;
   ProcessorTime processor_time() const override;
 

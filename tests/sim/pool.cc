@@ -14,7 +14,7 @@ constexpr std::uint64_t kStartDelayMax = 20;  // microseconds
 
 // Fires twice: when its work starts, in order of submission, and when it completes, in any order.
 struct SimPool::Job final : ScheduledEvent {
-  Job(SimPool& p, UniqueFunction<void()> w, UniqueFunction<void()> d)
+  Job(SimPool& p, std::move_only_function<void()> w, std::move_only_function<void()> d)
       : pool(p), work(std::move(w)), done(std::move(d)) {}
   void fire() override {
     if (pool.process_.machine().paused()) {
@@ -33,7 +33,7 @@ struct SimPool::Job final : ScheduledEvent {
   }
 
   SimPool& pool;
-  UniqueFunction<void()> work, done;
+  std::move_only_function<void()> work, done;
   std::list<Job>::iterator place;
   bool due = false;  // the timer expired while the process was paused
 };
@@ -43,7 +43,7 @@ SimPool::~SimPool() = default;
 
 bool SimPool::stitches_hashes() const { return (process_.world().seed() + process_.machine().number()) % 3 != 0; }
 
-void SimPool::submit(UniqueFunction<void()> work, UniqueFunction<void()> done) {
+void SimPool::submit(std::move_only_function<void()> work, std::move_only_function<void()> done) {
   if (process_.dead()) {
     end_in_queue(std::move(work), std::move(done));
     return;
@@ -76,7 +76,7 @@ void SimPool::disconnect() {
   jobs_.clear();
 }
 
-void SimPool::end_in_queue(UniqueFunction<void()> work, UniqueFunction<void()> done) {
+void SimPool::end_in_queue(std::move_only_function<void()> work, std::move_only_function<void()> done) {
   asio::post(loop_.context(), [w = std::move(work), d = std::move(done)]() mutable {
     if (w) w();
     d();

@@ -1,6 +1,7 @@
 // Env's thread pool: work runs on the loop's thread, and completes later in virtual time.
 #pragma once
 
+#include <functional>
 #include <list>
 
 #include "base/pool.h"
@@ -14,7 +15,7 @@ class SimPool final : public Pool {
  public:
   explicit SimPool(Process& process);
   ~SimPool() override;
-  void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override;
+  void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) override;
   // True on two of three machines, which the seed chooses.
   bool stitches_hashes() const override;
   // Jobs whose `done` has not been called.
@@ -26,7 +27,7 @@ class SimPool final : public Pool {
  private:
   struct Job;
   void finish(Job& job);
-  void end_in_queue(UniqueFunction<void()> work, UniqueFunction<void()> done);
+  void end_in_queue(std::move_only_function<void()> work, std::move_only_function<void()> done);
 
   Process& process_;
   std::list<Job> jobs_;

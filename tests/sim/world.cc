@@ -38,7 +38,7 @@ struct World::WorldEvent final : ScheduledEvent {
   }
   World* world = nullptr;
   Duration period{0};
-  UniqueFunction<void()> action;
+  std::move_only_function<void()> action;
   std::list<WorldEvent>::iterator place;
 };
 
@@ -122,14 +122,16 @@ void World::run_ready() {
   fabric_->sweep();
 }
 
-void World::at(Duration when, UniqueFunction<void()> action) { add_event(when, Duration(0), std::move(action)); }
+void World::at(Duration when, std::move_only_function<void()> action) {
+  add_event(when, Duration(0), std::move(action));
+}
 
-void World::every(Duration period, UniqueFunction<void()> check) {
+void World::every(Duration period, std::move_only_function<void()> check) {
   CHECK(period > Duration(0));
   add_event(now_ + period, period, std::move(check));
 }
 
-void World::add_event(Duration when, Duration period, UniqueFunction<void()> action) {
+void World::add_event(Duration when, Duration period, std::move_only_function<void()> action) {
   WorldEvent& event = events_.emplace_back();
   event.place = std::prev(events_.end());
   event.world = this;

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/unique_function.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/drive_options.h"
 #include "tests/sim/event_queue.h"
@@ -101,10 +100,10 @@ class World {
   }
 
   // Events of the world itself, which no program sees.
-  void at(Duration when, UniqueFunction<void()> action);
-  void after(Duration delay, UniqueFunction<void()> action) { at(now_ + delay, std::move(action)); }
+  void at(Duration when, std::move_only_function<void()> action);
+  void after(Duration delay, std::move_only_function<void()> action) { at(now_ + delay, std::move(action)); }
   // Calls `check` every `period`; it reports problems with violation().
-  void every(Duration period, UniqueFunction<void()> check);
+  void every(Duration period, std::move_only_function<void()> check);
 
   // Calls `observer` before (false) and after (true) each handler of a run queue. An empty one ends that.
   void observe_handlers(std::function<void(bool ended)> observer) { observer_ = std::move(observer); }
@@ -172,7 +171,7 @@ class World {
     polling_ = before;
   }
 
-  void add_event(Duration when, Duration period, UniqueFunction<void()> action);
+  void add_event(Duration when, Duration period, std::move_only_function<void()> action);
 
   const std::uint64_t seed_;
   const WorldOptions options_;

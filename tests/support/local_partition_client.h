@@ -4,7 +4,6 @@
 #include <functional>
 #include <optional>
 
-#include "base/unique_function.h"
 #include "dht/records_client/partition_client.h"
 #include "tests/support/local_records.h"
 
@@ -25,7 +24,7 @@ struct LocalPartitionClientOptions {
 // Commands in transit outlive the client that sent them: they belong to the network.
 class LocalNetwork {
  public:
-  using After = std::function<void(Duration, UniqueFunction<void()>)>;
+  using After = std::function<void(Duration, std::move_only_function<void()>)>;
   LocalNetwork(LocalPartitions& partitions, After after) : partitions_(partitions), after_(std::move(after)) {}
   Outcome apply(PartitionNumber partition, Command command);
   void apply_later(PartitionNumber partition, Command command, Duration delay);

@@ -207,9 +207,9 @@ Result<Row> decoding(const Options& options, const std::string& name, int k, int
 class InlinePool final : public Pool {
  public:
   explicit InlinePool(Loop& loop) : Pool(loop) {}
-  void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override {
+  void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) override {
     work();
-    auto shared = std::make_shared<UniqueFunction<void()>>(std::move(done));
+    auto shared = std::make_shared<std::move_only_function<void()>>(std::move(done));
     asio::post(loop_.context(), [shared] { (*shared)(); });
   }
 };

@@ -224,7 +224,7 @@ Task<void> HttpServer::stop() {
     if (connection->idle()) connection->close();
   }
   const TimerId timer =
-      env_.clock().call_at(env_.now() + kStopTimeout, UniqueFunction<void()>([this] { serving_.cancel(); }));
+      env_.clock().call_at(env_.now() + kStopTimeout, std::move_only_function<void()>([this] { serving_.cancel(); }));
   co_await join_or_cancel(serving_);
   env_.clock().cancel(timer);
 }

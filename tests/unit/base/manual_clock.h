@@ -1,6 +1,8 @@
 // A clock that only advances when the test moves it.
 #pragma once
 
+#include <functional>
+
 #include "base/clock.h"
 
 namespace vnetfs {
@@ -11,7 +13,7 @@ struct ManualClock final : Clock {
 
   Instant now() const override { return time; }
   WallTime wall_now() const override { return wall; }
-  TimerId call_at(Instant, UniqueFunction<void()>) override { return kNoTimer; }
+  TimerId call_at(Instant, std::move_only_function<void()>) override { return kNoTimer; }
   void cancel(TimerId) override {}
   void move(Duration by) {
     time += by;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include <filesystem>
+#include <functional>
 #include <string>
 
 #include "base/env.h"
@@ -21,7 +22,7 @@ inline void in_real_world(Task<void> (*body)(Env&)) {
   Runner runner(options);
   auto root = [](Env& env, Task<void> (*test)(Env&)) -> Task<int> {
     auto hangs = [] { CHECK_MSG(false, "the test hangs"); };
-    TimerId watchdog = env.clock().call_at(env.now() + kTestMax, UniqueFunction<void()>(hangs));
+    TimerId watchdog = env.clock().call_at(env.now() + kTestMax, std::move_only_function<void()>(hangs));
     co_await test(env);
     env.clock().cancel(watchdog);
     co_return 0;

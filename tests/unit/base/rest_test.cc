@@ -16,7 +16,7 @@ struct RestingLoop : Clock {
 
   Instant now() const override { return time; }
   WallTime wall_now() const override { return WallTime(); }
-  TimerId call_at(Instant at, UniqueFunction<void()> action) override {
+  TimerId call_at(Instant at, std::move_only_function<void()> action) override {
     pending = {std::max(at, time), std::move(action)};
     return kNoTimer + 1;
   }
@@ -33,7 +33,7 @@ struct RestingLoop : Clock {
 
   const Instant origin{milliseconds(1'000'123)};
   Instant time = origin;
-  std::optional<std::pair<Instant, UniqueFunction<void()>>> pending;
+  std::optional<std::pair<Instant, std::move_only_function<void()>>> pending;
   std::vector<Instant> expired;
   Rest rest;
   RoutineTimer timer{*this, rest, [this] { expired.push_back(time); }};

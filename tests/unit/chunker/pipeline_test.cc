@@ -19,7 +19,7 @@ namespace {
 class HeldPool final : public Pool {
  public:
   explicit HeldPool(Loop& loop) : Pool(loop) {}
-  void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override {
+  void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) override {
     jobs.emplace_back(std::move(work), std::move(done));
   }
   void run_job(std::size_t index) {
@@ -28,7 +28,7 @@ class HeldPool final : public Pool {
     job.first();
     job.second();
   }
-  std::deque<std::pair<UniqueFunction<void()>, UniqueFunction<void()>>> jobs;
+  std::deque<std::pair<std::move_only_function<void()>, std::move_only_function<void()>>> jobs;
 };
 
 struct Flow {
@@ -414,7 +414,7 @@ TEST_CASE("a window is empty after all results were released or discarded") {
     auto put_all = [](OrderedWindow<int>& into, Status& status) -> Task<void> {
       for (int i = 0; i < 5 && status.ok(); ++i) {
         auto work = [] { return 10; };
-        UniqueFunction<int()> job(work);
+        std::move_only_function<int()> job(work);
         status = co_await into.put(100, std::move(job));
       }
       into.finish();

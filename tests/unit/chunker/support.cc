@@ -97,9 +97,9 @@ FileExtent placed(const StoredChunk& chunk) {
   return extent;
 }
 
-void InlinePool::submit(UniqueFunction<void()> work, UniqueFunction<void()> done) {
+void InlinePool::submit(std::move_only_function<void()> work, std::move_only_function<void()> done) {
   work();
-  auto shared = std::make_shared<UniqueFunction<void()>>(std::move(done));
+  auto shared = std::make_shared<std::move_only_function<void()>>(std::move(done));
   asio::post(loop_.context(), [shared] { (*shared)(); });
 }
 

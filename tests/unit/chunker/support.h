@@ -1,6 +1,7 @@
 // Helpers of the chunker's tests: seeded random numbers, several kinds of content, a loop with a synchronous pool.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -41,7 +42,7 @@ FileExtent placed(const StoredChunk& chunk);
 class InlinePool final : public Pool {
  public:
   explicit InlinePool(Loop& loop) : Pool(loop) {}
-  void submit(UniqueFunction<void()> work, UniqueFunction<void()> done) override;
+  void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) override;
 };
 
 struct World {

@@ -55,8 +55,10 @@ struct RecordsRig {
              RecordsClientOptions client_options = RecordsClientOptions())
       : env(e),
         partitions(p),
-        network(p, [&e](Duration delay,
-                        UniqueFunction<void()> action) { e.clock().call_at(e.now() + delay, std::move(action)); }),
+        network(p,
+                [&e](Duration delay, std::move_only_function<void()> action) {
+                  e.clock().call_at(e.now() + delay, std::move(action));
+                }),
         port(e, network, options),
         client(e, port, client_options) {}
   // Waits until no part of any transaction is left.

@@ -4,7 +4,7 @@
 
 namespace vnetfs::net::test {
 
-TimerId SteppedClock::call_at(Instant at, UniqueFunction<void()> action) {
+TimerId SteppedClock::call_at(Instant at, std::move_only_function<void()> action) {
   ++timers_set;
   timers_.emplace(std::make_pair(at, ++last_), std::move(action));
   return last_;

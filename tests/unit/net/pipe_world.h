@@ -20,7 +20,7 @@ class SteppedClock final : public Clock {
  public:
   Instant now() const override { return now_; }
   WallTime wall_now() const override { return WallTime(now_.time_since_epoch()); }
-  TimerId call_at(Instant at, UniqueFunction<void()> action) override;
+  TimerId call_at(Instant at, std::move_only_function<void()> action) override;
   void cancel(TimerId timer) override;
   // Runs all timers that are due by then, in order, and the loop after each of them.
   void advance(Duration by, const std::function<void()>& run_until_idle);
@@ -31,7 +31,7 @@ class SteppedClock final : public Clock {
 
  private:
   Instant now_{seconds(1000)};
-  std::map<std::pair<Instant, TimerId>, UniqueFunction<void()>> timers_;
+  std::map<std::pair<Instant, TimerId>, std::move_only_function<void()>> timers_;
   TimerId last_ = 0;
 };
 

@@ -243,7 +243,7 @@ FileRig::FileRig(std::size_t nodes, FilePolicy policy, std::uint64_t seed)
       tree(machine.env(), records),
       names(tree, FileHandles(machine.env().clock())),
       // Without delays, epochs are kept at once: nothing else happens during a pause.
-      network(partitions, [](Duration, UniqueFunction<void()> action) { action(); }),
+      network(partitions, [](Duration, std::move_only_function<void()> action) { action(); }),
       partition_client(machine.env(), network, immediate()),
       operations(machine.env(), partition_client, dht::RecordsClientOptions()),
       epochs(machine.env(), partition_client, records, operations),

@@ -95,7 +95,8 @@ TEST_CASE("a receipt authenticated with a newer secret is accepted as soon as th
       ahead.seal(receipt);
     }
     if (ever)
-      rig.world.after(milliseconds(700), UniqueFunction<void()>([&rig, newer] { rig.seal_keys.push_back(newer); }));
+      rig.world.after(milliseconds(700),
+                      std::move_only_function<void()>([&rig, newer] { rig.seal_keys.push_back(newer); }));
     std::vector<StoredCopies> copies(1, stored);
     auto added = rig.run([&](Env&) { return rig.service.copies().add_copies(opened->upload, copies, seconds(5)); });
     EXPECT_EQ(added.ok(), ever);
