@@ -46,7 +46,7 @@ class Encoder {
       put_integer(value);
     } else if constexpr (std::is_enum_v<T>) {
       static_assert(WireEnum<T>, "an encoded enum needs max_enum_value()");
-      put_integer(static_cast<std::underlying_type_t<T>>(value));
+      put_integer(std::to_underlying(value));
     } else {
       value.visit_fields(*this);
     }

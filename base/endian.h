@@ -24,7 +24,7 @@ void store_le(void* to, T value) {
   std::memcpy(to, &value, sizeof(T));
 }
 
-inline std::uint64_t load_be64(const void* from) { return __builtin_bswap64(load_le<std::uint64_t>(from)); }
-inline void store_be64(void* to, std::uint64_t value) { store_le(to, __builtin_bswap64(value)); }
+inline std::uint64_t load_be64(const void* from) { return std::byteswap(load_le<std::uint64_t>(from)); }
+inline void store_be64(void* to, std::uint64_t value) { store_le(to, std::byteswap(value)); }
 
 }  // namespace vnetfs

@@ -34,14 +34,13 @@ Result<Address> Address::parse(std::string_view text) {
     if (colon == std::string_view::npos) return bad_address(text, "the port is missing, use HOST:PORT");
     host = text.substr(0, colon);
     port = text.substr(colon + 1);
-    if (host.find(':') != std::string_view::npos) return bad_address(text, "an IPv6 address must be in brackets");
+    if (host.contains(':')) return bad_address(text, "an IPv6 address must be in brackets");
   }
   if (host.empty()) return bad_address(text, "the host is missing");
   if (host.size() > kHostMax) return bad_address(text, "the host is too long");
   if (!std::all_of(host.begin(), host.end(), bracketed ? ipv6_character : host_character))
     return bad_address(text, "the host contains invalid characters");
-  if (bracketed && host.find(':') == std::string_view::npos)
-    return bad_address(text, "only IPv6 addresses have brackets");
+  if (bracketed && !host.contains(':')) return bad_address(text, "only IPv6 addresses have brackets");
   if (port.empty()) return bad_address(text, "the port is missing");
   Address address;
   auto [rest, failure] = std::from_chars(port.data(), port.data() + port.size(), address.port);
@@ -52,7 +51,7 @@ Result<Address> Address::parse(std::string_view text) {
 }
 
 std::string Address::to_string() const {
-  bool ipv6 = host.find(':') != std::string::npos;
+  bool ipv6 = host.contains(':');
   return (ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 

@@ -225,7 +225,7 @@ Task<Result<AuthenticatedConnection>> Peers::connect(Peer& peer, Purpose purpose
   link.rejected_ids.clear();
   auto authenticated = co_await connect_to(peer.target, purpose, link);
   if (!authenticated.ok()) co_return std::move(authenticated).error();
-  if (std::ranges::find(link.rejected_ids, authenticated->peer.id) != link.rejected_ids.end()) {
+  if (std::ranges::contains(link.rejected_ids, authenticated->peer.id)) {
     authenticated->connection->close();
     co_return Error(Code::permission_denied, "the peer is no longer a member");
   }

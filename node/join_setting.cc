@@ -20,7 +20,7 @@ Task<Result<net::JoinToken>> read_join_token(Env& env, const NodeOptions& option
   if (options.join.starts_with("vxjoin")) co_return net::JoinToken::parse(options.join);
   auto text = co_await read_file(env.disk(), options.join, kJoinFileMax);
   // A mistyped token must not appear in logs.
-  const std::string name = options.join.find('/') == std::string::npos ? "" : " " + options.join;
+  const std::string name = !options.join.contains('/') ? "" : " " + options.join;
   if (!text.ok())
     co_return Error(Code::bad_config, "setting \"join\": cannot read the token file" + name + ": " +
                                           code_info(text.error().code()).text +

@@ -25,8 +25,7 @@ Result<std::vector<Address>> addresses_in(std::string_view text, bool needs_port
   while (!text.empty()) {
     std::size_t end = std::min(text.find(','), text.size());
     std::string entry(text.substr(0, end));
-    if (!needs_ports && (entry.ends_with(']') || entry.find(':') == std::string::npos))
-      entry += ":" + std::to_string(kDefaultPort);
+    if (!needs_ports && (entry.ends_with(']') || !entry.contains(':'))) entry += ":" + std::to_string(kDefaultPort);
     ASSIGN_OR_RETURN(Address address, Address::parse(entry));
     addresses.push_back(std::move(address));
     text.remove_prefix(std::min(end + 1, text.size()));
@@ -131,7 +130,7 @@ Result<std::vector<Address>> peers_of(const NodeOptions& options) {
   if (peers->size() > PeerOptions::kPeersMax)
     return wrong("peers", "at most " + std::to_string(PeerOptions::kPeersMax) + "; other nodes need not be listed");
   for (const Address& peer : *peers) {
-    if (peer.host.empty() || peer.host.find(' ') != std::string::npos || peer.port == 0)
+    if (peer.host.empty() || peer.host.contains(' ') || peer.port == 0)
       return wrong("peers", "\"" + peer.to_string() + "\" is not the address of a node");
     if (std::ranges::count(*peers, peer) > 1) return wrong("peers", peer.to_string() + " is given twice");
   }

@@ -62,7 +62,7 @@ std::unique_ptr<DirectReader::HugePage> DirectReader::take_page() {
 bool DirectReader::is_worthwhile() {
   std::string setting;
   std::getline(std::ifstream("/sys/kernel/mm/transparent_hugepage/enabled"), setting);
-  return !setting.empty() && setting.find("[never]") == std::string::npos;
+  return !setting.empty() && !setting.contains("[never]");
 }
 
 // The kernel first writes back any dirty pages of the range.

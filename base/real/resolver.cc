@@ -19,7 +19,7 @@ constexpr std::size_t kAddressesMax = 16;
 bool is_numeric(const std::string& host) {
   in_addr v4{};
   // inet_pton rejects the zone of an IPv6 address (fe80::1%eth0).
-  return ::inet_pton(AF_INET, host.c_str(), &v4) == 1 || host.find(':') != std::string::npos;
+  return ::inet_pton(AF_INET, host.c_str(), &v4) == 1 || host.contains(':');
 }
 
 Result<std::vector<Address>> resolve_now(const Address& address) {

@@ -383,7 +383,7 @@ Result<int> open_listening_socket(Loop& loop, const Address& at) {
   }
   ASSIGN_OR_RETURN(tcp::endpoint local, to_asio(endpoint));
   // Debian maps the name of the machine to 127.0.1.1, whereas other machines resolve it to its real address.
-  if (local.address().is_loopback() && !is_numeric(at.host) && at.host.find("localhost") == std::string::npos)
+  if (local.address().is_loopback() && !is_numeric(at.host) && !at.host.contains("localhost"))
     return Error(Code::bad_config, "cannot listen on " + at.to_string() + ": on this machine " + at.host +
                                        " resolves to the loopback address " + endpoint.host +
                                        ", which other machines cannot reach. Listen on 0.0.0.0 or on a numeric "

@@ -132,7 +132,7 @@ std::size_t StartCheck::choose_targets(const std::vector<NodeId>& witnesses, std
   const std::size_t important = targets.size();
   if (rounds_ == 0) return important;
   for (const NodeId& node : some_members())
-    if (std::ranges::find(witnesses, node) == witnesses.end()) add_targets(node, targets);
+    if (!std::ranges::contains(witnesses, node)) add_targets(node, targets);
   return important;
 }
 

@@ -147,8 +147,7 @@ void Group::dismiss_removed(const raft::Replica& replica) {
 }
 
 void Group::note_lost(const raft::Replica& replica) {
-  if (std::find(lost_members.begin(), lost_members.end(), replica) == lost_members.end())
-    lost_members.push_back(replica);
+  if (!std::ranges::contains(lost_members, replica)) lost_members.push_back(replica);
   context_.idle_tracker.note_change(context_.env.now());
 }
 

@@ -13,7 +13,7 @@ using raft::Replica;
 
 template <class T>
 bool is_listed(const std::vector<T>& list, const T& item) {
-  return std::ranges::find(list, item) != list.end();
+  return std::ranges::contains(list, item);
 }
 
 const Replica* member_on(const Configuration& configuration, const NodeId& node) {

@@ -86,7 +86,7 @@ void FailureDetector::request_probes(Link& link) {
   if (helpers.size() > kHelpers) helpers.resize(kHelpers);
   if (helpers.size() < kHelpers)
     for (const Member& it : sample_alive(directory_, options_.self, kHelpers + 1, env_.random())) {
-      bool known = std::find(helpers.begin(), helpers.end(), it.id) != helpers.end();
+      bool known = std::ranges::contains(helpers, it.id);
       if (!known && can_help(it.id) && helpers.size() < kHelpers) helpers.push_back(it.id);
     }
   ++link.round;

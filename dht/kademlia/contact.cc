@@ -10,7 +10,7 @@ namespace vnetfs::dht {
 
 std::string origin_of(const Address& address) {
   std::array<std::uint8_t, 16> bytes;
-  if (address.host.find(':') == std::string::npos || ::inet_pton(AF_INET6, address.host.c_str(), bytes.data()) != 1)
+  if (!address.host.contains(':') || ::inet_pton(AF_INET6, address.host.c_str(), bytes.data()) != 1)
     return address.host;
   return to_hex(ByteView(bytes).first(8));
 }

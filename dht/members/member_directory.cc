@@ -486,8 +486,7 @@ std::vector<Member> sample_alive(const MemberDirectory& directory, const NodeId&
                                  Random& random) {
   std::vector<std::size_t> indices;
   auto good = [&](std::size_t index) {
-    return directory.lives_at(index) && directory.id_at(index) != self &&
-           std::find(indices.begin(), indices.end(), index) == indices.end();
+    return directory.lives_at(index) && directory.id_at(index) != self && !std::ranges::contains(indices, index);
   };
   // If most entries qualify, random picks find them; if few do, scan all from a random start.
   std::size_t size = directory.size();

@@ -10,7 +10,7 @@ namespace {
 
 void note_blocker(const TransactionId& other, const TransactionId& own, std::vector<TransactionId>& into) {
   if (other == own || into.size() >= kBlockersMax) return;
-  if (std::find(into.begin(), into.end(), other) == into.end()) into.push_back(other);
+  if (!std::ranges::contains(into, other)) into.push_back(other);
 }
 
 std::size_t batch_footprint(const Batch& batch) {
@@ -62,7 +62,7 @@ void Intents::add(const TransactionId& transaction, Prepared prepared) {
       continue;
     }
     auto& readers = locks_[condition.key].readers;
-    if (std::find(readers.begin(), readers.end(), transaction) == readers.end()) readers.push_back(transaction);
+    if (!std::ranges::contains(readers, transaction)) readers.push_back(transaction);
   }
   for (const Write& write : prepared.batch.writes) locks_[write.key].writer = transaction;
   footprint_ += batch_footprint(prepared.batch);
@@ -109,7 +109,7 @@ void Intents::writers(const Id& partition_key, const ByteVector& from, const Byt
   for (auto at = locks_.lower_bound(first); at != locks_.end() && at->first.partition_key == partition_key; ++at) {
     if (!end.empty() && at->first.name >= end) return;
     if (!at->second.writer) continue;
-    if (std::find(into.begin(), into.end(), *at->second.writer) == into.end()) into.push_back(*at->second.writer);
+    if (!std::ranges::contains(into, *at->second.writer)) into.push_back(*at->second.writer);
   }
 }
 

@@ -85,7 +85,7 @@ std::optional<net::Target> PartitionTable::next_target(PartitionNumber partition
   const net::PartitionMember* best = nullptr;
   for (const net::PartitionMember& member : known.location.members) {
     if (best && rank(member) >= rank(*best)) continue;
-    if (std::ranges::find(asked, member.id) == asked.end()) best = &member;
+    if (!std::ranges::contains(asked, member.id)) best = &member;
   }
   if (!best) return std::nullopt;
   std::optional<Address> better;

@@ -63,7 +63,7 @@ Id sample_position(std::size_t index) {
 std::vector<NodeId> missing_from(const std::vector<NodeId>& list, const std::vector<NodeId>& other) {
   std::vector<NodeId> missing;
   for (const NodeId& id : list)
-    if (std::find(other.begin(), other.end(), id) == other.end()) missing.push_back(id);
+    if (!std::ranges::contains(other, id)) missing.push_back(id);
   return missing;
 }
 
@@ -128,7 +128,7 @@ RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t cop
                            [&counts](const RingPreview::Move& move) { return counts.at({move.from, move.to}); });
   std::vector<std::string> now = placement_warnings(before, copies);
   for (std::string& warning : placement_warnings(after, copies))
-    if (std::find(now.begin(), now.end(), warning) == now.end()) result.warnings.push_back(std::move(warning));
+    if (!std::ranges::contains(now, warning)) result.warnings.push_back(std::move(warning));
   if (after.machines() < std::min(copies, before.machines()) || after.disks() < std::min(copies, before.disks()))
     result.warnings.push_back("Too few machines or disks would remain for " + std::to_string(copies) +
                               " copies. Add another one first.");

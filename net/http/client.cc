@@ -24,7 +24,7 @@ Result<std::string> request_header(const Url& server, const Request& request) {
   std::string text = request.method + " " + request.target + " HTTP/1.1\r\nhost: " + server.authority +
                      "\r\nuser-agent: VortexNetFS\r\n";
   for (const HttpField& field : request.headers) {
-    if (field.value.find('\r') != std::string::npos || field.value.find('\n') != std::string::npos)
+    if (field.value.contains('\r') || field.value.contains('\n'))
       return Error(Code::invalid_argument, "the header " + field.name + " contains a line break");
     text.append(field.name).append(": ").append(field.value) += "\r\n";
   }

@@ -48,7 +48,7 @@ void append_canonical_value(const HttpRequest& request, const std::string& name,
   for (const HttpField& field : request.headers) {
     if (field.name != name) continue;
     if (!std::exchange(first, false)) out.push_back(',');
-    if (field.value.find(' ') == std::string::npos && field.value.find('\t') == std::string::npos) {
+    if (!field.value.contains(' ') && !field.value.contains('\t')) {
       out.append(field.value);
       continue;
     }
@@ -106,7 +106,7 @@ std::string sign_in_order(const HttpRequest& request, const Signature& signature
 Status check_headers(const HttpRequest& request, const Signature& signature) {
   for (const HttpField& field : request.headers) {
     const bool must = field.name == "host" || field.name.starts_with("x-amz-");
-    if (must && std::ranges::find(signature.headers, field.name) == signature.headers.end())
+    if (must && !std::ranges::contains(signature.headers, field.name))
       return Error(Code::permission_denied, "the header " + field.name + " is not signed");
   }
   return Status();

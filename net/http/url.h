@@ -25,9 +25,9 @@ struct Url {
     url.authority = text.substr(0, text.find_first_of("/?"));
     text.remove_prefix(url.authority.size());
     url.target = std::string(text.starts_with('/') ? "" : "/").append(text);
-    const bool has_port = url.authority.find(':') != std::string::npos && !url.authority.ends_with(']');
+    const bool has_port = url.authority.contains(':') && !url.authority.ends_with(']');
     const auto server = Address::parse(url.authority + (has_port ? "" : url.encrypted ? ":443" : ":80"));
-    if (!server.ok() || url.authority.find('@') != std::string::npos) return invalid;
+    if (!server.ok() || url.authority.contains('@')) return invalid;
     url.server = *server;
     return url;
   }

@@ -58,7 +58,7 @@ Bucket::~Bucket() = default;
 
 Result<std::unique_ptr<Bucket>> Bucket::open(Env& env, const Location& location, ClientOptions options) {
   ASSIGN_OR_RETURN(http::Url endpoint, parse_endpoint(location.endpoint));
-  if (location.bucket.empty() || location.bucket.find('/') != std::string::npos)
+  if (location.bucket.empty() || location.bucket.contains('/'))
     return Error(Code::invalid_argument, "invalid name of a bucket: '" + location.bucket + "'");
   if (!location.authorities.empty()) {
     ASSIGN_OR_RETURN(options.trusted, http::TlsCertificate::trust_pem(location.authorities));

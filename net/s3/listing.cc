@@ -100,7 +100,7 @@ std::vector<std::string_view> xml_elements(std::string_view xml, std::string_vie
 
 std::string xml_unescaped(std::string_view text) {
   std::string plain;
-  while (text.find('&') != std::string_view::npos) {
+  while (text.contains('&')) {
     plain.append(http::take_until(text, '&')).push_back('&');
     const std::size_t end = text.substr(0, kXmlReferenceMax).find(';');
     if (end == std::string_view::npos) continue;

@@ -109,8 +109,7 @@ std::string json_row(const std::string& path, const node::Inode& inode) {
 Task<Reply> send_directory(HttpConnection& http, VersionedTree& tree, std::string path) {
   node::ClientParts& client = tree.client();
   const std::string_view accepted = http.request().header("accept");
-  const bool json = accepted.find("application/json") != std::string_view::npos &&
-                    accepted.find("text/html") == std::string_view::npos;
+  const bool json = accepted.contains("application/json") && !accepted.contains("text/html");
   node::DirectoryCursor cursor(client.names, path, client.timeout);
   auto page = co_await tree.next_page(cursor, path);
   if (!page.ok()) co_return explain(page.error(), s3::kNoSuchKey);
@@ -284,8 +283,7 @@ Task<void> RestService::serve(HttpConnection& http) {
   Reply reply = co_await answer(http);
   if (reply.sent) co_return;
   if (reply.error) reply.body = reply.message + "\n";
-  const bool typed =
-      std::ranges::find(reply.head.headers, "Content-Type", &HttpField::name) != reply.head.headers.end();
+  const bool typed = std::ranges::contains(reply.head.headers, "Content-Type", &HttpField::name);
   if (!reply.body.empty() && !typed) reply.head.add("Content-Type", "text/plain; charset=utf-8");
   Status sent = co_await http.respond(std::move(reply.head), std::move(reply.body));
   if (!sent.ok()) http.close();

@@ -8,8 +8,8 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string header(data, data + size);
   for (std::string_view value : vnetfs::console::cookies_named(header, "a")) {
-    CHECK(value.find(';') == std::string_view::npos);
-    CHECK(header.find("a=" + std::string(value)) != std::string::npos);
+    CHECK(!value.contains(';'));
+    CHECK(header.contains("a=" + std::string(value)));
   }
   // Other cookies cannot hide ours.
   const std::string longer = header + "; a=token";

@@ -14,7 +14,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const ByteView input(data, size);
   const std::string text(as_text(input));
   const std::string entry = LedgerEvent{.path = text}.to_entry();
-  CHECK(entry.find('\n') == std::string::npos && LedgerEvent::parse(entry)->path == text);
+  CHECK(!entry.contains('\n') && LedgerEvent::parse(entry)->path == text);
   if (auto proof = EntryProof::parse(text); proof.ok()) CHECK(EntryProof::parse(proof->to_text()).ok());
   std::istringstream stream(text);
   auto visit = [](const std::string& line, const MerkleTree&) {

@@ -41,11 +41,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     CHECK(!answers_head || whole->text.empty());
   }
   for (const std::string_view content : s3_client::xml_elements(as_text(bytes), "Key")) {
-    CHECK(content.find("</Key>") == std::string_view::npos);
+    CHECK(!content.contains("</Key>"));
     CHECK(s3_client::xml_unescaped(content).size() <= content.size());
   }
   if (const auto listing = s3_client::read_listing(as_text(bytes), ""); listing.ok())
     for (const s3_client::ListedObject& object : listing->objects) CHECK(object.modified_ns >= 0);
-  CHECK(importer::CannedAcl::of(as_text(bytes)).name.empty() || as_text(bytes).find("<Grant>") != std::string::npos);
+  CHECK(importer::CannedAcl::of(as_text(bytes)).name.empty() || as_text(bytes).contains("<Grant>"));
   return 0;
 }

@@ -33,8 +33,7 @@ extern "C" ssize_t pread(int descriptor, void* into, std::size_t size, off_t off
   const ssize_t got = ::syscall(SYS_pread64, descriptor, into, size, offset);
   if (got <= 0) return got;
   // Only the marks of the first and the last sector can be outside of what was read.
-  const bool marked =
-      std::string_view(static_cast<char*>(into), static_cast<std::size_t>(got)).find(kMark) != std::string_view::npos;
+  const bool marked = std::string_view(static_cast<char*>(into), static_cast<std::size_t>(got)).contains(kMark);
   if (!marked && !is_bad(descriptor, offset) && !is_bad(descriptor, offset + got - 1)) return got;
   wait_for_drive();
   errno = EIO;

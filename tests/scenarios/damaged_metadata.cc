@@ -98,7 +98,7 @@ std::vector<std::string> DamagedMetadata::files_of(std::size_t machine, std::str
   Drive& drive = world_.machine(machine).drive();
   std::vector<std::string> files = files_below(drive, "data/meta/ck");
   std::ranges::move(files_below(drive, "data/meta/wal"), std::back_inserter(files));
-  std::erase_if(files, [pattern](const std::string& path) { return path.find(pattern) == std::string::npos; });
+  std::erase_if(files, [pattern](const std::string& path) { return !path.contains(pattern); });
   return files;
 }
 

@@ -125,8 +125,7 @@ Task<Result<HttpActor::Response>> HttpActor::send(http::HttpRequest request, std
   const std::uint64_t length = http::parse_number(response.headers["content-length"]).value_or(0);
   if (request.method != "HEAD" && length > response.body.size()) co_return Code::closed;
   const std::uint64_t status = http::parse_number(text.substr(text.find(' ') + 1, 3)).value_or(500);
-  const Reason reason =
-      response.body.find("quota exceeded") != std::string::npos ? Reason::quota_exceeded : Reason::none;
+  const Reason reason = response.body.contains("quota exceeded") ? Reason::quota_exceeded : Reason::none;
   if (status >= 300) co_return Error(code_of_status(status), reason, std::to_string(status) + " " + response.body);
   last_version_ = response.headers["x-amz-version-id"];
   co_return response;
@@ -136,7 +135,7 @@ Task<Result<Found>> HttpActor::read(std::string path) {
   CO_ASSIGN_OR_RETURN(Response response, co_await send(request_for("GET", path), std::string()));
   const ByteVector md5 = md5_of(response.body);
   const std::string &etag = response.headers["etag"], &hash = response.headers[kContentHashHeader];
-  if (etag.find('-') == std::string::npos && etag != "\"" + to_hex(md5) + "\"")
+  if (!etag.contains('-') && etag != "\"" + to_hex(md5) + "\"")
     co_return violation(name() + " gets the ETag of another content for " + path);
   if (!hash.empty() && hash != to_base64(md5))
     co_return violation(name() + " gets the metadata of another content for " + path);
@@ -271,7 +270,7 @@ void WebHdfsActor::authorize(http::HttpRequest& request) const {
 Task<Result<HttpActor::Response>> WebHdfsActor::call(std::string method, std::string path, std::string operation,
                                                      std::string body) {
   auto response = co_await send(request_for(method, "/webhdfs/v1" + path + "?data=true&op=" + operation), body);
-  if (!response.ok() && response.error().message().find("QuotaExceededException") != std::string_view::npos)
+  if (!response.ok() && response.error().message().contains("QuotaExceededException"))
     co_return Error(Code::no_space, Reason::quota_exceeded, std::string(response.error().message()));
   co_return response;
 }

@@ -43,7 +43,7 @@ Task<Status> check_ledger(Run& run, LibraryActor& admin, const Model& model) {
     if (is_in_snapshot(name.first)) continue;
     CO_ASSIGN_OR_RETURN(const node::Inode file, co_await admin.client().names.stat(name.first, false, kActorTimeout));
     const std::string content = file.type == node::FileType::symlink ? file.target : to_hex(file.etag);
-    if (written["inode=" + file.id.short_hex()].find(content) == std::string::npos)
+    if (!written["inode=" + file.id.short_hex()].contains(content))
       co_return violation("the ledger lacks the last change of " + name.first);
   }
   co_return Status();

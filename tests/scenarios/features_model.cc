@@ -123,7 +123,7 @@ const std::vector<std::string>& all_paths() {
 
 std::string parent_of(const std::string& path) { return std::filesystem::path(path).parent_path(); }
 
-bool is_in_snapshot(const std::string& path) { return path.find("/.snapshots/") != std::string::npos; }
+bool is_in_snapshot(const std::string& path) { return path.contains("/.snapshots/"); }
 
 bool is_below(const std::string& path, const std::string& directory) {
   return directory == "/" || path.starts_with(directory + "/");

@@ -253,7 +253,7 @@ bool LastCopy::damage_any_file() {
   (void)client_.attempt(&LastCopy::read_all).ok();
   run_.measure("lost files", unreadable_.size());
   // A sector can hold the end of one value and the beginning of the next.
-  const std::size_t lost_max = file.name.find("segment-") == std::string::npos ? 0 : offset < kSectorBytes ? 1 : 2;
+  const std::size_t lost_max = !file.name.contains("segment-") ? 0 : offset < kSectorBytes ? 1 : 2;
   return run_.expect(unreadable_.size() <= lost_max, FailureKind::safety, "too much is lost with " + file.name) &&
          client_.eventually(&LastCopy::remove_unreadable, FailureKind::liveness, "removing lost files") &&
          client_.eventually(&LastCopy::check_healthy, FailureKind::liveness,

@@ -18,7 +18,7 @@ bool drive_has(Drive& drive, ByteView content) {
     for (std::uint64_t number : file->content.written_pages()) {
       const std::size_t size = file->content.read(number * Content::kPage, page);
       for (std::string_view mark : marks)
-        if (as_text(page).substr(0, size).find(mark) != std::string_view::npos) return true;
+        if (as_text(page).substr(0, size).contains(mark)) return true;
     }
   return false;
 }

@@ -147,7 +147,7 @@ void members_rack_returns(Run& run) {
   others.erase(others.begin(), others.begin() + 5);
   for (std::size_t lost : rack)
     for (std::size_t i = 0; i < kAll; ++i) {
-      if (std::ranges::find(rack, i) != rack.end()) continue;
+      if (std::ranges::contains(rack, i)) continue;
       world.network().cut(cluster.machine(lost), cluster.machine(i));
       world.network().cut(cluster.machine(i), cluster.machine(lost));
     }

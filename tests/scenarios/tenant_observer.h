@@ -18,9 +18,7 @@ struct TenantObserver {
     CO_RETURN_IF_ERROR(co_await sleep_for(admin.env, seconds(25)));
     const net::ReportStatusRequest request(net::status::kMaintenance);
     CO_ASSIGN_OR_RETURN(const auto report, co_await admin.session.ask<net::ReportStatus>(request, seconds(10)));
-    auto warns = [this](const net::Problem& each) {
-      return !each.critical && each.fix.find(tenant) != std::string::npos;
-    };
+    auto warns = [this](const net::Problem& each) { return !each.critical && each.fix.contains(tenant); };
     if (std::ranges::count_if(report.problems, warns) == count) co_return Status();
     co_return Error(Code::failed, "the status should have " + std::to_string(count) + " warnings about the tenant");
   }

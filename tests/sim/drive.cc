@@ -68,7 +68,7 @@ std::optional<DiskEffect> Drive::effect_on(const DiskCall& call) {
   std::optional<DiskEffect> effect;
   if (broken_ || chance_of_error(call.op())) effect = DiskEffect::io_error;
   for (auto fault = faults_.begin(); fault != faults_.end();) {
-    bool matches = (!fault->op || *fault->op == call.op()) && call.path().find(fault->path) != std::string_view::npos;
+    bool matches = (!fault->op || *fault->op == call.op()) && call.path().contains(fault->path);
     if (matches && fault->skip > 0) {
       --fault->skip;
     } else if (matches) {

@@ -258,9 +258,7 @@ Error wrong(const Fault& fault, std::string text) {
 }
 
 Status check_settings(const Action& action, const Fault& fault) {
-  auto known = [&action](std::string_view name) {
-    return std::find(action.settings.begin(), action.settings.end(), name) != action.settings.end();
-  };
+  auto known = [&action](std::string_view name) { return std::ranges::contains(action.settings, name); };
   for (const auto& [name, value] : fault.numbers)
     if (!known(name)) return wrong(fault, "no setting \"" + name + "\"");
   for (const auto& [name, value] : fault.texts)
@@ -288,8 +286,7 @@ Result<FaultTarget> look_up(World& world, const Action& action, const Fault& fau
       if (!find(name, target.group.emplace_back())) return wrong(fault, "no machine \"" + name + "\"");
     for (std::size_t number = 1; number <= world.machines(); ++number) {
       Machine* machine = &world.machine(number);
-      if (std::find(target.group.begin(), target.group.end(), machine) == target.group.end())
-        target.rest.push_back(machine);
+      if (!std::ranges::contains(target.group, machine)) target.rest.push_back(machine);
     }
   }
   return target;

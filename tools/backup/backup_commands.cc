@@ -62,7 +62,7 @@ Result<std::unique_ptr<Repository>> open_repository(Env& env, const cli::Invocat
     ASSIGN_OR_RETURN(passphrase, read_passphrase(*file));
   }
   // A mistyped URL must not leave the backup on this machine.
-  const bool is_url = directory.starts_with("s3:") || directory.find("://") != std::string::npos;
+  const bool is_url = directory.starts_with("s3:") || directory.contains("://");
   if (!is_url && !invocation.has("--endpoint"))
     return Repository::open(local_storage(directory), use, passphrase, env.random());
   ASSIGN_OR_RETURN(const s3_client::Location location, cli::s3_location(invocation, directory));

@@ -20,7 +20,7 @@ struct Options {
   std::string device;     // a raw device for the rows of large chunks; may be empty
   std::string only;       // run only workloads whose name contains this; empty: all
   // Workloads that run together give their names in lines.
-  bool wanted(const std::string& names) const { return names.find(only) != std::string::npos; }
+  bool wanted(const std::string& names) const { return names.contains(only); }
   // Measurements of less than a second use less data.
   std::size_t scaled(std::size_t full) const { return seconds < 1 ? 1 + std::size_t(double(full) * seconds) : full; }
 };

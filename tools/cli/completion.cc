@@ -89,7 +89,7 @@ std::string described(const Word& word) {
 std::string described_flag(const Flag& flag) { return described({flag.name, flag.help}); }
 
 bool takes_cluster_paths(const Command& command) {
-  return command.arguments.find("PATH") != std::string::npos || command.arguments.find("DST") != std::string::npos;
+  return command.arguments.contains("PATH") || command.arguments.contains("DST");
 }
 
 std::string path_commands(const std::vector<Command>& commands) {

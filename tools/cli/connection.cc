@@ -42,7 +42,7 @@ Status read_config(const std::string& path, Sources& into) {
   json config = json::parse(text, nullptr, false);
   if (!config.is_object()) return wrong_config(path, "not a valid JSON object");
   for (const auto& [name, value] : config.items()) {
-    if (std::ranges::find(kSettingNames, name) == kSettingNames.end()) return unknown_setting(path, name);
+    if (!std::ranges::contains(kSettingNames, name)) return unknown_setting(path, name);
     if (name == "connect" && value.is_array()) {
       std::string list;
       for (const json& each : value) {
@@ -118,8 +118,7 @@ Result<node::AccessKeyText> read_key(const std::string& key) {
   if (key.ends_with(".sealed"))
     return Error(Code::bad_config, key + " is encrypted; 'vortex-node unseal' prints the key that it contains");
   const char* advice = key.ends_with("root.key") ? "; if it is damaged, start its node once with --new-root-key" : "";
-  if (text.find("vxkey") == std::string::npos)
-    return Error(Code::bad_config, key + " does not contain an access key" + advice);
+  if (!text.contains("vxkey")) return Error(Code::bad_config, key + " does not contain an access key" + advice);
   auto parsed = node::AccessKeyText::parse(text);
   if (!parsed.ok()) return Error(Code::bad_config, key + ": " + std::string(parsed.error().message()) + advice);
   return parsed;

@@ -48,7 +48,7 @@ const std::vector<Flag>& global_flags() {
 std::vector<std::string> command_groups(const std::vector<Command>& commands) {
   std::vector<std::string> groups;
   for (const Command& command : commands)
-    if (std::find(groups.begin(), groups.end(), command.group) == groups.end()) groups.push_back(command.group);
+    if (!std::ranges::contains(groups, command.group)) groups.push_back(command.group);
   return groups;
 }
 

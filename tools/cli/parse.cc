@@ -98,7 +98,7 @@ class Parser {
       if (both == first) return fail("'" + first + "' requires a subcommand", std::move(choices));
       // 'backup restore' means 'restore', whose summary mentions backups, and not the similar 'backup create'.
       for (const Command& command : commands_) {
-        if (command.name == words_[at_ + 1] && command.summary.find(" " + first + " ") != std::string::npos)
+        if (command.name == words_[at_ + 1] && command.summary.contains(" " + first + " "))
           return fail("unknown command '" + both + "'", "did you mean '" + command.name + "'?");
       }
       return fail("unknown command '" + both + "'", did_you_mean(similar(both, subcommands), std::move(choices)));

@@ -176,7 +176,7 @@ Task<Status> find(Remote& from, const cli::Invocation& invocation, cli::Output& 
   nlohmann::json entries = nlohmann::json::array();
   const std::string pattern = invocation.text("--name").value_or("*");
   const std::string type = invocation.text("--type").value_or("");
-  if (!type.empty() && (type.size() != 1 || std::string_view("fdlpscb").find(type[0]) == std::string_view::npos))
+  if (!type.empty() && (type.size() != 1 || !std::string_view("fdlpscb").contains(type[0])))
     co_return cli::invalid_value("--type", type, "f, d, l, p, s, c or b");
   Visit visit = [&](const std::string& full, const Inode& inode, std::size_t) {
     static constexpr std::string_view kLetters = "fdlpscb";  // by FileType

@@ -66,7 +66,7 @@ RingView view_of(const ClusterState& state) {
   RingView view{.copies = state.members.settings.replicas, .stored = state.bytes_stored};
   for (const net::Member& member : state.members.members) {
     RingNodeView& node = view.nodes.emplace_back();
-    bool lost = std::ranges::find(state.members.lost, member.id) != state.members.lost.end();
+    bool lost = std::ranges::contains(state.members.lost, member.id);
     node.id = member.id;
     node.address = member.address.to_string();
     node.name = names(member.id);

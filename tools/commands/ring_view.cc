@@ -202,7 +202,7 @@ Result<std::vector<dht::RingNode>> planned_nodes(const std::string& text, const 
     constexpr std::string_view kMachine = "machine=";
     if (part.starts_with(kMachine) && part != kMachine)
       location.machine = part.substr(kMachine.size());
-    else if (location.zone.empty() && part.find('=') == std::string::npos)
+    else if (location.zone.empty() && !part.contains('='))
       location.zone = part;
     else
       return invalid("expected one zone or machine=NAME instead of '" + part + "'");

@@ -42,7 +42,7 @@ Task<Status> tier_add(Remote& at, const cli::Invocation& invocation, cli::Output
     CO_RETURN_IF_ERROR(limit_authorities(location, invocation, out));
     request.url = location.url();
     request.access = encode(location);
-  } else if (!request.url.starts_with('/') && request.url.find("://") == std::string::npos) {
+  } else if (!request.url.starts_with('/') && !request.url.contains("://")) {
     co_return Error(Code::invalid_argument,
                     "expected s3://BUCKET/PREFIX, or the absolute path of a directory on the nodes");
   }

@@ -137,8 +137,7 @@ Task<Reply> search_files(ApiRequest& request) {
     searched += page->size();
     for (const auto& entry : *page) {
       const std::string path = remote::below(directory, entry.name);
-      if (http::lower_case(entry.name).find(wanted) != std::string::npos)
-        found.push_back(node::file_json(path, entry.inode));
+      if (http::lower_case(entry.name).contains(wanted)) found.push_back(node::file_json(path, entry.inode));
       if (entry.inode.type != node::FileType::directory) continue;
       if (waiting.size() < kDirectoriesWaitingMax) {
         waiting.push_back(path);

@@ -94,7 +94,7 @@ Task<void> OidcClient::watch(Address node, net::ReportProblems report) {
 Task<Result<std::string>> OidcClient::authorization_url(const http::HttpRequest& request, std::string attempt) {
   CO_ASSIGN_OR_RETURN(const nlohmann::json provider, co_await discover());
   std::string url = text_in(provider, "authorization_endpoint");
-  url += url.find('?') == std::string::npos ? '?' : '&';
+  url += !url.contains('?') ? '?' : '&';
   const http::HttpFields query = {{"response_type", "code"},
                                   {"client_id", options_.client_id},
                                   {"redirect_uri", redirect_uri(request)},

@@ -101,7 +101,7 @@ std::string last_line(const std::string& path) {
 std::string read_line(int descriptor, Duration timeout) {
   std::string line;
   SteadyClock::time_point end = SteadyClock::now() + timeout;
-  while (line.find('\n') == std::string::npos) {
+  while (!line.contains('\n')) {
     auto left = std::chrono::duration_cast<milliseconds>(end - SteadyClock::now());
     if (left.count() <= 0) break;
     pollfd wanted{descriptor, POLLIN, 0};

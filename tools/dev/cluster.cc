@@ -262,7 +262,7 @@ Status Cluster::unseal_root_key() const {
   if (key == options_.more.end()) return Status();
   std::vector<std::string> command = {program_directory() + "/vortex-node", "unseal",
                                       disks_of(first).front().data + "/root.key.sealed", *key};
-  if (key->find('=') == std::string::npos && key + 1 != options_.more.end()) command.push_back(key[1]);
+  if (!key->contains('=') && key + 1 != options_.more.end()) command.push_back(key[1]);
   ASSIGN_OR_RETURN(const Started unsealed, start_child(command, first.data + ".log", kStartTimeout));
   std::error_code ignored;  // writing reports it
   fs::create_directories(state_of(first), ignored);

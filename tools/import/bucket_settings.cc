@@ -24,7 +24,7 @@ Task<Result<std::string>> read_setting(Job& job, std::string name) {
   CO_RETURN_IF_ERROR(response);
   if (response->header("server") == "MinIO") job.source_is_minio = true;
   // Some stores ignore a parameter that they do not know.
-  if (response->text.find("<ListBucketResult") != std::string::npos) co_return std::string();
+  if (response->text.contains("<ListBucketResult")) co_return std::string();
   co_return std::move(response->text);
 }
 

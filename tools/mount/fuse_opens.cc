@@ -133,7 +133,7 @@ bool is_in_group(fuse_req_t request, std::uint32_t gid) {
   std::vector<gid_t> groups(kGroupsMax);
   groups.resize(
       static_cast<std::size_t>(std::clamp(fuse_req_getgroups(request, kGroupsMax, groups.data()), 0, kGroupsMax)));
-  return std::ranges::find(groups, gid) != groups.end();
+  return std::ranges::contains(groups, gid);
 }
 
 void add_open_operations(fuse_lowlevel_ops& operations) {

@@ -15,7 +15,7 @@ namespace {
 std::string with_backslashes(std::string_view text, std::string_view special) {
   std::string out;
   for (char c : text) {
-    if (special.find(c) != std::string_view::npos) out += '\\';
+    if (special.contains(c)) out += '\\';
     out += c;
   }
   return out;

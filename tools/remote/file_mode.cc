@@ -64,7 +64,7 @@ Status ModeChange::parse_clause(std::string_view clause, std::uint32_t umask, st
   while (at < clause.size()) {
     Step& step = steps.emplace_back(Step{.operation = clause[at++], .whose = whose});
     if (step.operation != '+' && step.operation != '-' && step.operation != '=') return Code::invalid_argument;
-    const bool copies = at < clause.size() && std::string_view("ugo").find(clause[at]) != std::string_view::npos;
+    const bool copies = at < clause.size() && std::string_view("ugo").contains(clause[at]);
     if (copies) step.copied = clause[at++];
     for (; !copies && at < clause.size() && bits_of_permission(clause[at]) != 0; ++at) {
       if (clause[at] == 'X') {

@@ -61,9 +61,8 @@ Result<std::vector<std::string>> read_setting_variables(Settings& settings) {
   for (const char* name : {"VERSION", "HELP", "CHECK", "CHECK_SYNTAX"}) variables.erase(prefix + name);
   ASSIGN_OR_RETURN(std::vector<std::string> unknown, settings.read_environment(variables, prefix));
   // Kubernetes sets such variables for a service whose name begins with vortex-node.
-  std::erase_if(unknown, [](const std::string& name) {
-    return name.find("_PORT") != std::string::npos || name.ends_with("_SERVICE_HOST");
-  });
+  std::erase_if(unknown,
+                [](const std::string& name) { return name.contains("_PORT") || name.ends_with("_SERVICE_HOST"); });
   for (const char* name : {"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"})
     if (variables.contains(name)) unknown.emplace_back(name);
   return unknown;

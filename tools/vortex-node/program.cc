@@ -93,7 +93,7 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
   auto settings = read_node_settings(arguments);
   if (!settings.ok()) {
     const int status = fail(settings.error());
-    const bool has_file = std::ranges::find(arguments, "--config") != arguments.end();
+    const bool has_file = std::ranges::contains(arguments, "--config");
     if (!has_file) err << "hint: 'vortex-node --help' lists all options" << std::endl;
     return status;
   }

@@ -12,7 +12,7 @@ namespace {
 bool main_thread_has_ended(int pid) {
   std::string line;
   std::getline(std::ifstream("/proc/" + std::to_string(pid) + "/stat"), line);
-  return line.find(") Z ") != std::string::npos;
+  return line.contains(") Z ");
 }
 }  // namespace
 

@@ -166,8 +166,8 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
   const std::vector<std::string> known_loads = remote::workloads(), known_s3_loads = s3_client::workloads();
   for (const std::string& argument : invocation.arguments) {
     auto part = std::ranges::find(kParts, argument, &Part::name);
-    bool load = std::ranges::find(known_loads, argument) != known_loads.end();
-    bool s3_load = std::ranges::find(known_s3_loads, argument) != known_s3_loads.end();
+    bool load = std::ranges::contains(known_loads, argument);
+    bool s3_load = std::ranges::contains(known_s3_loads, argument);
     if (load) loads.push_back(argument);
     if (s3_load) s3_loads.push_back(argument);
     if (part != kParts.end()) wanted.push_back(*part);

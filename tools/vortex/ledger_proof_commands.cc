@@ -175,8 +175,7 @@ Status ledger_verify(const cli::Invocation& invocation, cli::Output& out) {
 
 // Whether the path may have another content after the event, or none.
 bool may_replace(const node::LedgerEvent& event, const std::string& path) {
-  if (event.action == "policy set" && event.detail.find("audit=off") != std::string::npos)
-    return node::is_at_or_below(path, event.path);
+  if (event.action == "policy set" && event.detail.contains("audit=off")) return node::is_at_or_below(path, event.path);
   if (event.action == "rename" && node::is_at_or_below(path, event.from)) return true;
   if (event.action.starts_with("rename") || event.action.starts_with("exchange"))
     return node::is_at_or_below(path, event.path);

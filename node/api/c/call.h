@@ -26,7 +26,7 @@ auto* hand_over(T value, const void* parent = nullptr) {
 template <class Body>
 vortex_error* call(Required required, Body body) noexcept {
   try {
-    const bool complete = std::find(required.begin(), required.end(), nullptr) == required.end();
+    const bool complete = !std::ranges::contains(required, nullptr);
     const Status status = complete ? body() : invalid_argument("a required argument is NULL");
     return status ? nullptr : hand_over(status.error());
   } catch (const std::exception& exception) {

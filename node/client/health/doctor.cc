@@ -86,7 +86,7 @@ class Doctor {
   void find(Severity severity, std::string problem, std::string fix = std::string()) {
     findings_.push_back(Finding{severity, std::move(problem), std::move(fix)});
   }
-  bool lost(const NodeId& id) const { return std::ranges::find(state_.members.lost, id) != state_.members.lost.end(); }
+  bool lost(const NodeId& id) const { return std::ranges::contains(state_.members.lost, id); }
   bool waits(const NodeId& id) const { return std::ranges::count(state_.waiting, id, &net::WaitingNode::node) > 0; }
   bool any_dead() const { return std::ranges::count(state_.members.members, Health::dead, &Member::health) > 0; }
   const net::NodeReport* report_of(const NodeId& id) const {

@@ -55,7 +55,7 @@ Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGr
   if (change.xattrs.empty()) {
     // `cp -p` sets a minimal list for every file, which then costs no more than chmod().
     CO_ASSIGN_OR_RETURN(const std::vector<Xattr> xattrs, co_await mount.xattrs(inode));
-    if (std::ranges::find(xattrs, list.name, &Xattr::name) != xattrs.end()) change.xattrs_gone.push_back(list.name);
+    if (std::ranges::contains(xattrs, list.name, &Xattr::name)) change.xattrs_gone.push_back(list.name);
   }
   Status changed = co_await change_acl(mount, inode, change, owner);
   if (!changed.is(Code::not_found) || change.xattrs_gone.empty()) co_return changed;

@@ -35,7 +35,7 @@ Task<Result<LookedUp>> MountClient::ask(std::string path, bool content, std::opt
     CO_ASSIGN_OR_RETURN(found.edits,
                         Patches::decode(std::exchange(found.content, std::nullopt).value_or(ByteVector())));
   }
-  found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
+  found.in_snapshot = found.handle.empty() && path.contains(kSnapshotsName);
   if (found.in_snapshot) found.handle = std::move(path);
   if (found.handle.empty()) co_return Error(Code::unsupported, "the cluster issues no file handles");
   co_return found;

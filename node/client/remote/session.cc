@@ -414,7 +414,7 @@ std::string Session::name(const NodeId& node) {
 dht::Ring ring_of(const net::ListMembersResponse& members) {
   std::vector<dht::RingNode> nodes;
   for (const net::Member& member : members.members) {
-    bool lost = std::ranges::find(members.lost, member.id) != members.lost.end();
+    bool lost = std::ranges::contains(members.lost, member.id);
     if (member.state != net::MembershipState::active || lost) continue;
     nodes.push_back({.id = member.id, .weight = member.capacity, .location = member.location});
   }

@@ -65,7 +65,7 @@ Result<ByteVector> node_in(const Result<StoredBytes>& held, const ChunkId& node)
 ReadFile::ReadFile(const OpenedFile& file) : path(file.path) {
   if (file.inode.manifest) manifest = file.inode.manifest->etag;
   if (const auto known = FileLayout::of(file.inode, file.content)) layout = encode(*known);
-  const bool in_snapshot = path.find(kSnapshotsName) != std::string::npos && snapshot_path_in(path, 0);
+  const bool in_snapshot = path.contains(kSnapshotsName) && snapshot_path_in(path, 0);
   if (file.inode.manifest && !in_snapshot) changing = file.inode.id;
 }
 

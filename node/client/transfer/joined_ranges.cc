@@ -109,7 +109,7 @@ Task<Status> RangeJoiner::add_extents(OpenedFile file, SourceRange range) {
       builder_.add(placed.extent.part(from - placed.offset, to - from));
       size_ += to - from;
       const ChunkId& chunk = placed.extent.chunk;
-      const bool known = placed.extent.is_hole() || std::ranges::find(chunks_, chunk) != chunks_.end();
+      const bool known = placed.extent.is_hole() || std::ranges::contains(chunks_, chunk);
       if (!known) chunks_.push_back(chunk);
       if (chunks_.size() == kReferredAtOnce) CO_RETURN_IF_ERROR(co_await refer());
     }

@@ -224,7 +224,7 @@ std::string HttpConnection::header_text(const HttpResponse& response, std::optio
   text.append(http_date(env_.clock().wall_now().time_since_epoch().count())).append("\r\n");
   text.append("X-Content-Type-Options: nosniff\r\n");
   // What clients have stored must not act with the credentials that a reader's browser remembers for this server.
-  if (std::ranges::find(response.headers, kContentPolicy, &HttpField::name) == response.headers.end())
+  if (!std::ranges::contains(response.headers, kContentPolicy, &HttpField::name))
     text.append(kContentPolicy).append(": sandbox\r\n");
   const std::array<const HttpFields*, 2> all = {&response.headers, &added_};
   for (const HttpFields* fields : all) {

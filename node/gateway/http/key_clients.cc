@@ -92,7 +92,7 @@ Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::stri
 // counts as soon as it fails.
 Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string password, std::string peer,
                                                 DerivedSecrets derived) {
-  if (password.empty() || name.find(':') != std::string::npos) co_return wrong_login();
+  if (password.empty() || name.contains(':')) co_return wrong_login();
   const Status allowed = guesses_.check(name, peer);
   if (password.size() < kLongPasswordBytes) CO_RETURN_IF_ERROR(allowed);
   const Id hash = hmac_sha256(salt_.bytes, as_bytes(name + ":" + password));
@@ -132,7 +132,7 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
 
 Task<Result<net::AccessKey>> KeyClients::find_at_once(std::string id, std::string peer) {
   // Such names contain that of a user, and would tell any client whether it exists.
-  if (id.find(':') != std::string::npos) co_return Code::not_found;
+  if (id.contains(':')) co_return Code::not_found;
   // Many connections may begin with the same key. That is one guess.
   while (guessed_.contains(id)) CO_RETURN_IF_ERROR(co_await guess_ended_.notified());
   const Known* known = known_.find(id);

@@ -29,11 +29,11 @@ std::string forwarded_address(std::string_view text) {
     text = text.substr(0, text.find(':'));
   }
   const auto host = node::IpNetwork::parse(std::string(text));
-  if (!host || text.find('/') != std::string_view::npos) return "0.0.0.0";
+  if (!host || text.contains('/')) return "0.0.0.0";
   char buffer[INET6_ADDRSTRLEN];
   const std::string spelled = inet_ntop(AF_INET6, host->address.data(), buffer, sizeof(buffer));
   constexpr std::string_view kMapped = "::ffff:";
-  const bool is_ipv4 = spelled.starts_with(kMapped) && spelled.find('.') != std::string::npos;
+  const bool is_ipv4 = spelled.starts_with(kMapped) && spelled.contains('.');
   return is_ipv4 ? spelled.substr(kMapped.size()) : spelled;
 }
 

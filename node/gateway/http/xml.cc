@@ -92,13 +92,11 @@ bool is_plain_name(std::string_view name) {
 }
 
 bool is_plain_name(const PrefixedName& name, std::string_view text) {
-  return is_plain_name(name.name) && (text.find(':') == std::string_view::npos || is_plain_name(name.prefix));
+  return is_plain_name(name.name) && (!text.contains(':') || is_plain_name(name.prefix));
 }
 
 bool is_namespace(std::string_view uri) {
-  auto allowed = [](char c) {
-    return c > ' ' && c <= '~' && std::string_view("<>\"{}|\\^`").find(c) == std::string_view::npos;
-  };
+  auto allowed = [](char c) { return c > ' ' && c <= '~' && !std::string_view("<>\"{}|\\^`").contains(c); };
   // The namespaces of XML itself cannot be declared.
   return std::ranges::all_of(uri, allowed) && !uri.starts_with("http://www.w3.org/XML/1998/namespace") &&
          !uri.starts_with("http://www.w3.org/2000/xmlns/");
@@ -426,7 +424,7 @@ Result<std::vector<XmlName>> read_property_names(std::string_view xml) {
     for (const pugi::xml_node& property : list.children()) {
       if (property.type() != pugi::node_element) continue;
       ASSIGN_OR_RETURN(XmlName name, name_of(property));
-      if (std::ranges::find(names, name) != names.end()) continue;
+      if (std::ranges::contains(names, name)) continue;
       if (names.size() == kPropertiesMax) return too_many_properties();
       names.push_back(std::move(name));
     }

@@ -48,11 +48,11 @@ Task<Result<node::Inode>> set_metadata(node::ClientParts& client, std::string pa
   const std::vector<node::Xattr>& known = directory.attributes.xattrs;
   node::AttributeChange change;
   for (const node::Xattr& xattr : known) {
-    const bool kept = std::ranges::find(wanted, xattr.name, &node::Xattr::name) != wanted.end();
+    const bool kept = std::ranges::contains(wanted, xattr.name, &node::Xattr::name);
     if (xattr.name.starts_with("user.s3.") && !kept) change.xattrs_gone.push_back(xattr.name);
   }
   for (node::Xattr& xattr : wanted)
-    if (std::ranges::find(known, xattr) == known.end()) change.xattrs.push_back(std::move(xattr));
+    if (!std::ranges::contains(known, xattr)) change.xattrs.push_back(std::move(xattr));
   if (change.xattrs.empty() && change.xattrs_gone.empty()) co_return directory;
   co_return co_await client.names.set(std::move(path), true, std::move(change), client.timeout);
 }

@@ -158,7 +158,7 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
   CO_RETURN_IF_ERROR(co_await find_passed(level, name, resumes));
   level.after = name.substr(0, kNameMax);
   // A listing that continues in a directory below may not get beyond it.
-  const bool continues_below = !query_.group && bound.find('/') != std::string::npos;
+  const bool continues_below = !query_.group && bound.contains('/');
   const std::uint32_t wanted = continues_below ? 0 : keys_wanted();
   CO_RETURN_IF_ERROR(co_await read_page(level, wanted));
   auto open = [&](std::string_view reserved) -> std::unique_ptr<EscapedWalk> {

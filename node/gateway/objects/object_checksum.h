@@ -14,7 +14,7 @@ struct ObjectChecksum {
   // Base64. For an object in parts it can be the checksum of their checksums, a hyphen, and their number.
   std::string value;
 
-  bool composite() const { return value.find('-') != std::string::npos; }
+  bool composite() const { return value.contains('-'); }
   const char* type() const { return composite() ? "COMPOSITE" : "FULL_OBJECT"; }
   // The name of the element in XML: "ChecksumCRC32".
   std::string element() const;

@@ -66,7 +66,7 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
   return found == attributes.end() ? std::string_view() : as_text(found->value);
 }
 
-bool is_stored_header(std::string_view name) { return std::ranges::find(kStoredHeaders, name) != kStoredHeaders.end(); }
+bool is_stored_header(std::string_view name) { return std::ranges::contains(kStoredHeaders, name); }
 
 std::string storage_class_of(const node::Inode& file) {
   return std::string(storage_class_of(node::ObjectRow::of("", file)));
@@ -163,7 +163,7 @@ std::uint64_t object_size(const node::ObjectRow& object) {
 }
 
 bool lists_etag(std::string_view list, const std::string& etag) {
-  return list == "*" || list == etag || list.find("\"" + etag + "\"") != std::string_view::npos;
+  return list == "*" || list == etag || list.contains("\"" + etag + "\"");
 }
 
 void describe(const node::Inode& file, HttpResponse& response) {

@@ -117,7 +117,7 @@ bool is_bucket_name(std::string_view name) {
   auto allowed = [plain](char c) { return plain(c) || c == '.' || c == '-'; };
   if (name.size() < kBucketNameMin || name.size() > kBucketNameMax) return false;
   for (std::string_view pair : {"..", ".-", "-."})
-    if (name.find(pair) != std::string_view::npos) return false;
+    if (name.contains(pair)) return false;
   // An IP address would be ambiguous as a host name.
   const bool address =
       name.find_first_not_of("0123456789.") == std::string_view::npos && std::ranges::count(name, '.') == 3;

@@ -14,7 +14,7 @@ Task<Result<ObjectRows>> ObjectRows::read(node::ClientParts& client, std::string
   request.query.prefix = query.prefix.substr(found.base.size());
   request.query.group = query.group;
   // Only escaped names can have such a prefix.
-  const bool escaped = request.query.prefix.find('/') != std::string::npos;
+  const bool escaped = request.query.prefix.contains('/');
   if (escaped || !from.starts_with(query.prefix) || from.size() > kKeyMax + 1) co_return found;
   request.query.from = from.substr(found.base.size());
   for (node::PageEnd end = node::PageEnd::more; end == node::PageEnd::more && found.rows.size() < query.max;) {

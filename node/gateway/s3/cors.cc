@@ -32,7 +32,7 @@ Status check_rule(const CorsRule& rule) {
   if (rule.origins.empty() || rule.methods.empty())
     return Error(Code::bad_message, "a rule has no AllowedOrigin or no AllowedMethod");
   for (const std::string& method : rule.methods)
-    if (std::ranges::find(kCorsMethods, method) == kCorsMethods.end())
+    if (!std::ranges::contains(kCorsMethods, method))
       return Error(Code::invalid_argument, "unsupported AllowedMethod: " + method);
   if (std::ranges::any_of(rule.origins, wild) || std::ranges::any_of(rule.headers, wild))
     return Error(Code::invalid_argument, "AllowedOrigin and AllowedHeader can contain only one \"*\"");
@@ -45,8 +45,7 @@ bool allows(const CorsRule& rule, const CorsQuestion& question) {
     return std::ranges::any_of(rule.headers,
                                [&wanted](const std::string& pattern) { return matches(lower_case(pattern), wanted); });
   };
-  return std::ranges::any_of(rule.origins, from) &&
-         std::ranges::find(rule.methods, question.method) != rule.methods.end() &&
+  return std::ranges::any_of(rule.origins, from) && std::ranges::contains(rule.methods, question.method) &&
          std::ranges::all_of(question.headers, header);
 }
 
@@ -107,7 +106,7 @@ HttpFields cors_answer(const std::vector<CorsRule>& rules, const CorsQuestion& q
   HttpFields fields;
   const auto rule = std::ranges::find_if(rules, [&question](const CorsRule& one) { return allows(one, question); });
   if (rule == rules.end()) return fields;
-  const bool any = std::ranges::find(rule->origins, "*") != rule->origins.end();
+  const bool any = std::ranges::contains(rule->origins, "*");
   fields.push_back({"Access-Control-Allow-Origin", any ? "*" : question.origin});
   fields.push_back({"Access-Control-Allow-Methods", joined(rule->methods)});
   if (!question.headers.empty()) fields.push_back({"Access-Control-Allow-Headers", joined(question.headers)});

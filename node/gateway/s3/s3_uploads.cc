@@ -412,7 +412,7 @@ Task<Reply> find_copied_range(S3Request& request, node::SourceRange& into, std::
   const std::string_view wanted = request.head.header("x-amz-copy-source-range");
   if (wanted.empty()) co_return Reply();
   const auto ranges = read_ranges(wanted, UINT64_MAX, 1);
-  if (!ranges || wanted.ends_with('-') || wanted.find("=-") != std::string_view::npos)
+  if (!ranges || wanted.ends_with('-') || wanted.contains("=-"))
     co_return refuse(s3::kInvalidArgument, "x-amz-copy-source-range must be like bytes=0-9");
   // A part must not be shorter than the client believes.
   if (ranges->empty() || ranges->front().first + ranges->front().length > into.length)

@@ -114,7 +114,7 @@ Reply UploadForm::success(const S3Request& request, const std::string& etag) con
   Reply reply(status == "200" ? 200 : 204);
   if (!location.empty()) {
     reply.head.status = 303;
-    location.append(location.find('?') == std::string::npos ? "?" : "&");
+    location.append(!location.contains('?') ? "?" : "&");
     location.append("bucket=" + uri_encode(request.bucket_name, Slashes::encode) +
                     "&key=" + uri_encode(request.key, Slashes::encode));
     location.append("&etag=" + uri_encode(quoted, Slashes::encode));

@@ -71,7 +71,7 @@ Result<WebsiteRules> read_website_rules(std::string_view xml) {
   }
   rules.index = root.child("IndexDocument").child_value("Suffix");
   rules.error = root.child("ErrorDocument").child_value("Key");
-  if (rules.index.empty() || rules.index.find('/') != std::string::npos)
+  if (rules.index.empty() || rules.index.contains('/'))
     return wrong_website("IndexDocument needs a Suffix without a slash, such as index.html");
   for (const pugi::xml_node rule : root.child("RoutingRules").children("RoutingRule")) {
     if (rules.redirects.size() == kRedirectsMax)

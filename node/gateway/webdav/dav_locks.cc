@@ -66,7 +66,7 @@ std::int64_t seconds_wanted(std::string_view timeout) {
   std::int64_t wanted = kLockSeconds;
   if (at != std::string_view::npos)
     std::from_chars(timeout.data() + at + kUnit.size(), timeout.data() + timeout.size(), wanted);
-  if (at == std::string_view::npos && timeout.find("Infinite") != std::string_view::npos) wanted = kLockSecondsMax;
+  if (at == std::string_view::npos && timeout.contains("Infinite")) wanted = kLockSecondsMax;
   return std::clamp<std::int64_t>(wanted, 1, kLockSecondsMax);
 }
 
@@ -272,8 +272,7 @@ Task<Reply> DavGuard::check_condition(std::string path) {
       if (file.ok()) etag = etag_of(*file);
     }
     auto holds = [&locks, &etag](const IfCondition& one) {
-      const bool found =
-          one.etag ? one.value == etag : std::ranges::find(locks, one.value, &DavLock::token) != locks.end();
+      const bool found = one.etag ? one.value == etag : std::ranges::contains(locks, one.value, &DavLock::token);
       return found != one.negated;
     };
     if (std::ranges::all_of(list.conditions, holds)) co_return Reply();

@@ -53,7 +53,7 @@ std::string attribute_of(const XmlName& property) {
 // A property that the server sets. False if the file has no such property.
 bool write_property(XmlWriter& xml, const std::string& name, const node::Inode& inode, const std::string& path,
                     std::int64_t now_s) {
-  if (std::ranges::find(kProperties, name) == kProperties.end()) return false;
+  if (!std::ranges::contains(kProperties, name)) return false;
   const bool of_files = name.starts_with("getcontent") || name == "getetag";
   if (is_collection(inode) && of_files) return false;
   if (name == "resourcetype") {
@@ -184,7 +184,7 @@ Task<Reply> change_properties(HttpConnection& http, node::ClientParts& client, S
   if (!changes.ok()) co_return bad_properties(changes.error());
   // All of them take effect, or none.
   auto refused = [](const PropertyChange& one) {
-    const bool own = one.name.name_space == kDav && std::ranges::find(kProperties, one.name.name) != kProperties.end();
+    const bool own = one.name.name_space == kDav && std::ranges::contains(kProperties, one.name.name);
     return own || attribute_of(one.name).size() > kNameMax;
   };
   const bool possible = std::ranges::none_of(*changes, refused);
@@ -406,7 +406,7 @@ Task<Reply> move_or_copy(const HttpRequest& request, VersionedTree& tree, DavGua
   co_return Reply(*replaced ? 204 : 201);
 }
 
-bool is_webdav(const std::string& method) { return std::ranges::find(kDavMethods, method) != kDavMethods.end(); }
+bool is_webdav(const std::string& method) { return std::ranges::contains(kDavMethods, method); }
 
 Task<Reply> answer_webdav(HttpConnection& http, VersionedTree& tree, SharedLimit& memory, DavGuard& guard,
                           std::string path) {

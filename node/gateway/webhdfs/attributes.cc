@@ -52,7 +52,7 @@ nlohmann::json xattr_json(const node::Xattr& xattr, const std::string& encoding)
 
 Answer check_access(Call& call) {
   CO_RETURN_IF_ERROR(co_await call.tree.stat(call.path, true));
-  if (call.parameters.text("fsaction").find('w') != std::string::npos)
+  if (call.parameters.text("fsaction").contains('w'))
     CO_RETURN_IF_ERROR(call.require(node::Permission::write, call.path));
   co_return Reply();
 }

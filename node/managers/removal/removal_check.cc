@@ -16,7 +16,7 @@ constexpr std::size_t kFencesAtOnce = 64;
 }  // namespace
 
 bool is_among(const std::vector<dht::Member>& nodes, const NodeId& id) {
-  return std::ranges::find(nodes, id, &dht::Member::id) != nodes.end();
+  return std::ranges::contains(nodes, id, &dht::Member::id);
 }
 
 void count_copies(const dht::PackedRecord& record, const net::CheckRemovalRequest& request, const Placement& placement,

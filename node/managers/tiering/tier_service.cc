@@ -24,7 +24,7 @@ Status check_new_tier(const net::AddTierRequest& request, const Placement& place
   if (name != class_of_s3(name))
     return Error(Code::invalid_argument, "the name of a tier has no capitals; S3 clients may write it in capitals");
   const std::array reserved = {"any", "standard", "nvme", "ssd", "hdd"};
-  if (placement.has_class(name) || std::find(reserved.begin(), reserved.end(), name) != reserved.end())
+  if (placement.has_class(name) || std::ranges::contains(reserved, name))
     return Error(Code::invalid_argument, "the name " + name + " stands for disks; choose another one for the tier");
   if (request.url.size() > kTierUrlMax || std::ranges::any_of(request.url, [](unsigned char c) { return c < ' '; }))
     return Error(Code::invalid_argument, "the location of the tier is too long, or contains control characters");

@@ -103,7 +103,7 @@ Status check_account_name(std::string_view name) {
     name.remove_prefix(tenant.size() + 1);
   }
   auto plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'); };
-  auto allowed = [plain](char c) { return plain(c) || std::string_view("._-@").find(c) != std::string_view::npos; };
+  auto allowed = [plain](char c) { return plain(c) || std::string_view("._-@").contains(c); };
   const bool fits = !name.empty() && name.size() <= kAccountNameMax && !is_credential_id(name);
   if (fits && plain(name.front()) && std::ranges::all_of(name, allowed)) return Status();
   return wrong_access("the name of a user or group has 1 to " + std::to_string(kAccountNameMax) +

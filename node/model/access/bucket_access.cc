@@ -18,7 +18,7 @@ static_assert(BucketRecord::kFormat == kAccessRecordFormat);
 constexpr std::uint8_t bit_of(Permission permission) { return static_cast<std::uint8_t>(permission); }
 
 constexpr ActionSet actions_that_need(char right) {
-  return actions_where([right](const S3Action& action) { return action.needs.find(right) != std::string_view::npos; });
+  return actions_where([right](const S3Action& action) { return action.needs.contains(right); });
 }
 constexpr std::pair<Permission, ActionSet> kActionsByRight[] = {{Permission::read, actions_that_need('r')},
                                                                 {Permission::write, actions_that_need('w')},

@@ -89,7 +89,7 @@ void narrow_link_rights(std::vector<Xattr>& xattrs, const Rights& rights) {
 }
 
 void LinkRights::add(const Path& path, const Attributes& attributes) {
-  if (std::ranges::find(attributes.xattrs, kLinkRightsAttribute, &Xattr::name) == attributes.xattrs.end()) return;
+  if (!std::ranges::contains(attributes.xattrs, kLinkRightsAttribute, &Xattr::name)) return;
   const Rights limit =
       restrictions_.size() < kRestrictionsMax ? Rights::everything() : Rights(std::vector<AccessRule>());
   restrictions_.push_back(Restriction{path.to_string(), link_rights_in(attributes.xattrs, limit),

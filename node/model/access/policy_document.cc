@@ -122,7 +122,7 @@ Result<ActionSet> read_actions(const PolicyJson& value) {
     ActionSet named = 0;
     for (std::size_t i = 0; i < kNames.size(); ++i)
       if (match_wildcards(pattern, kNames[i]) == Applies::yes) named |= ActionSet(1) << i;
-    auto occurs = [&pattern](std::string_view word) { return pattern.find(word) != std::string::npos; };
+    auto occurs = [&pattern](std::string_view word) { return pattern.contains(word); };
     if (named == 0 && std::ranges::none_of(kWordsOfOtherActions, occurs))
       return wrong_policy("there is no action " + text);
     all |= named;

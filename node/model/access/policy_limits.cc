@@ -14,7 +14,7 @@ namespace {
 
 template <char kLetter>
 constexpr ActionSet kWithdrawing =
-    actions_where([](const S3Action& action) { return action.withdraws.find(kLetter) != std::string_view::npos; });
+    actions_where([](const S3Action& action) { return action.withdraws.contains(kLetter); });
 
 ActionSet actions_withdrawing(Permission permission, bool versions) {
   if (permission == Permission::read) return kWithdrawing<'r'> | (versions ? kWithdrawing<'v'> : 0);

@@ -140,10 +140,10 @@ std::string_view directory_in_resource(std::string_view resource) {
 
 std::optional<IpNetwork> IpNetwork::parse(const std::string& text) {
   const std::size_t slash = text.find('/');
-  const bool ipv4 = text.find(':') == std::string::npos;
+  const bool ipv4 = !text.contains(':');
   IpNetwork network;
   const std::string host = (ipv4 ? "::ffff:" : "") + text.substr(0, slash);
-  if (ipv4 && host.find('.') == std::string::npos) return std::nullopt;
+  if (ipv4 && !host.contains('.')) return std::nullopt;
   if (inet_pton(AF_INET6, host.c_str(), network.address.data()) != 1) return std::nullopt;
   if (slash == std::string::npos) return network;
   const auto bits = policy_number(std::string_view(text).substr(slash + 1));

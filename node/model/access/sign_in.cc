@@ -20,7 +20,7 @@ Result<std::string> account_of_person(const AccessRecords& records, const Provid
     tenant = tenant_of_account(group);
   }
   if (!tenant) return std::string();
-  if (person.name.find('/') != std::string::npos)
+  if (person.name.contains('/'))
     return Error(Code::permission_denied, "your name at the identity provider contains a slash");
   RETURN_IF_ERROR(check_account_name(person.name));
   const std::string name = tenant->empty() ? person.name : std::string(*tenant) + "/" + person.name;

@@ -40,7 +40,7 @@ std::optional<std::string> unescape_key(std::string_view escaped) {
   while (!escaped.empty()) {
     const auto escape = std::ranges::find(kEscapes, escaped.substr(0, 2), &Escape::sequence);
     const bool plain = escape == kEscapes.end();
-    if (plain && std::ranges::find(kEscapes, escaped.front(), &Escape::byte) != kEscapes.end()) return std::nullopt;
+    if (plain && std::ranges::contains(kEscapes, escaped.front(), &Escape::byte)) return std::nullopt;
     text.push_back(plain ? escaped.front() : escape->byte);
     escaped.remove_prefix(plain ? 1 : 2);
   }

@@ -46,7 +46,7 @@ Status validate(const NewEntry& entry) {
   if (entry.chunk) return check_entry_chunk(entry);
   const ByteVector& content = entry.content;
   if (entry.type == FileType::symlink) {
-    if (content.empty() || content.size() > kPathMax || std::ranges::find(content, 0) != content.end())
+    if (content.empty() || content.size() > kPathMax || std::ranges::contains(content, 0))
       return Error(Code::invalid_path, "not the target of a symbolic link");
   } else if (content.size() > (entry.type == FileType::regular ? kInlineMax : 0)) {
     return Code::too_large;

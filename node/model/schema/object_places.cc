@@ -35,7 +35,7 @@ ObjectPlaces::ObjectPlaces(const Path& object) {
 bool is_among_versions(const Path& path) { return std::ranges::count(path.names, kVersionsDirectory) > 0; }
 
 bool names_versions_directory(const std::string& path) {
-  return (path + "/").find("/" + std::string(kVersionsDirectory) + "/") != std::string::npos;
+  return (path + "/").contains("/" + std::string(kVersionsDirectory) + "/");
 }
 
 static std::string place_below(std::string_view reserved, const Path& object) {

@@ -13,7 +13,7 @@ Status check_whole(std::string_view text) {
   if (text.size() > kPathMax)
     return Error(Code::invalid_path, "a path can have at most " + std::to_string(kPathMax) + " bytes, this one has " +
                                          std::to_string(text.size()));
-  if (text.find('\0') != std::string_view::npos) return Error(Code::invalid_path, "a path must not contain a NUL byte");
+  if (text.contains('\0')) return Error(Code::invalid_path, "a path must not contain a NUL byte");
   return Status();
 }
 
@@ -44,16 +44,15 @@ Status check_name(std::string_view name) {
   if (name.size() > kNameMax)
     return Error(Code::invalid_path, "a name can have at most " + std::to_string(kNameMax) + " bytes, \"" +
                                          std::string(name.substr(0, 20)) + "...\" has " + std::to_string(name.size()));
-  if (name.find('\0') != std::string_view::npos) return Error(Code::invalid_path, "a name must not contain a NUL byte");
-  if (name.find('/') != std::string_view::npos) return Error(Code::invalid_path, "a name must not contain a slash");
+  if (name.contains('\0')) return Error(Code::invalid_path, "a name must not contain a NUL byte");
+  if (name.contains('/')) return Error(Code::invalid_path, "a name must not contain a slash");
   return Status();
 }
 
 Result<Path> Path::parse(std::string_view text) {
   RETURN_IF_ERROR(check_whole(text));
   ASSIGN_OR_RETURN(std::vector<std::string> names, split(text));
-  if (std::find(names.begin(), names.end(), "..") != names.end())
-    return Error(Code::invalid_path, "a path must not contain \"..\"");
+  if (std::ranges::contains(names, "..")) return Error(Code::invalid_path, "a path must not contain \"..\"");
   return Path{.names = std::move(names), .directory = ends_as_directory(text)};
 }
 

@@ -441,7 +441,7 @@ Task<Status> AccessRegistry::redeem(std::string id, NodeId joiner, Duration time
     if (!found) co_return Code::expired;
     CO_ASSIGN_OR_RETURN(TokenRecord record, decode_access_record<TokenRecord>(found->value));
     // The joining node may repeat the request because it has not received our answer, even after the token expired.
-    if (std::ranges::find(record.redeemed_by, joiner) != record.redeemed_by.end()) co_return Status();
+    if (std::ranges::contains(record.redeemed_by, joiner)) co_return Status();
     if (record.uses_left == 0)
       co_return Error(Code::expired, "the join token has been used; 'vortex token create' creates another one");
     if (wall_now() >= record.expires_ns)

@@ -56,9 +56,8 @@ void limit(net::StatusReport& report) {
     disk.chunk_storage = disk.metadata_storage = net::StorageReport();
     disk.metadata = net::MetadataUsage();
   }
-  std::erase_if(report.events, [](const net::EventReport& event) {
-    return std::ranges::find(kNodeEvents, event.kind) == kNodeEvents.end();
-  });
+  std::erase_if(report.events,
+                [](const net::EventReport& event) { return !std::ranges::contains(kNodeEvents, event.kind); });
   report.ledger = net::LedgerReport();
   report.problems.clear();
   report.mirrors.clear();

@@ -271,7 +271,7 @@ Task<void> WriteLeaseService::recall_own_directories(bool pause, bool& storing) 
     client->changed.notify_all();
   }
   auto is_awaited = [&](const ClientPtr& client) {
-    const bool told = std::ranges::find(client->recalled, all) == client->recalled.end();
+    const bool told = !std::ranges::contains(client->recalled, all);
     return client->awaited.contains(all.hold) && (told || listens(*client));
   };
   const Instant until = env_.now() + kDirectoriesStored;

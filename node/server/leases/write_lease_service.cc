@@ -67,7 +67,7 @@ Result<WriteLeaseService::ClientPtr> WriteLeaseService::find_or_add(const Id& se
 
 Task<Status> WriteLeaseService::count(ClientPtr client, net::LeasedFile lease, Duration timeout) {
   std::deque<net::LeasedFile>& leases = client->leases;
-  if (std::ranges::find(leases, lease) != leases.end()) co_return Status();
+  if (std::ranges::contains(leases, lease)) co_return Status();
   if (leases.size() >= WriteLease::kOfSessionMax) {
     // Each refused request checks another one.
     std::ranges::rotate(leases, leases.begin() + 1);
@@ -150,7 +150,7 @@ bool WriteLeaseService::pass_on(const net::RecallWriteLeaseRequest& recall) {
   if (!client) return false;
   // On a slow link, it may have asked since the last recall, and not be waiting now.
   const bool listens = client->watching > 0 || env_.now() < client->heard + kLeaseClientHeard;
-  const bool known = std::ranges::find(client->recalled, recall.lease) != client->recalled.end();
+  const bool known = std::ranges::contains(client->recalled, recall.lease);
   if (known || client->recalled.size() >= WriteLease::kOfSessionMax) return listens;
   client->recalled.push_back(recall.lease);
   client->changed.notify_all();

@@ -120,7 +120,7 @@ Task<Status> Metadata::create(std::uint32_t partitions) {
   // An interrupted first start may have created some of them.
   std::vector<dht::groups::GroupId> there = host_->groups(), missing;
   for (dht::groups::GroupId group = 0; group < partitions; ++group)
-    if (std::ranges::find(there, group) == there.end()) missing.push_back(group);
+    if (!std::ranges::contains(there, group)) missing.push_back(group);
   if (missing.empty()) co_return Status();
   co_return co_await host_->create(std::move(missing));
 }

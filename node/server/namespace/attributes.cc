@@ -18,7 +18,7 @@ namespace vnetfs::node {
 namespace {
 
 Status set_xattr(std::vector<Xattr>& xattrs, const Xattr& xattr, const AttributeChange& change) {
-  if (xattr.name.empty() || xattr.name.size() > kNameMax || xattr.name.find('\0') != std::string::npos)
+  if (xattr.name.empty() || xattr.name.size() > kNameMax || xattr.name.contains('\0'))
     return Error(Code::invalid_argument, "the name of an extended attribute must have 1 to 255 bytes and no NUL");
   auto before = [](const Xattr& a, const std::string& name) { return a.name < name; };
   auto position = std::lower_bound(xattrs.begin(), xattrs.end(), xattr.name, before);

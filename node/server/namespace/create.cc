@@ -541,7 +541,7 @@ Task<Result<Inode>> Tree::symlink(ChangeTarget at, std::string target, Attribute
   CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   // Any text will do: a target that is no valid path leads nowhere.
-  if (target.empty() || target.size() > kPathMax || target.find('\0') != std::string::npos)
+  if (target.empty() || target.size() > kPathMax || target.contains('\0'))
     co_return Error(Code::invalid_path,
                     "the target of a symbolic link must have 1 to " + std::to_string(kPathMax) + " bytes and no NUL");
   Inode inode{.type = FileType::symlink, .attributes = std::move(attributes)};

@@ -223,7 +223,7 @@ void NamespacePlan::unchanged(const Slot& slot) {
 void NamespacePlan::locked_by(const Id& file, const Id& hold) { lock_ = require_exists(lock_hold_key(file, hold)); }
 
 void NamespacePlan::unleased(const Id& directory) {
-  if (std::ranges::find(unleased_, directory) != unleased_.end()) return;
+  if (std::ranges::contains(unleased_, directory)) return;
   unleased_.push_back(directory);
   require_absent(key_of(directory, RecordKind::write_lease));
 }
@@ -318,7 +318,7 @@ void NamespacePlan::steps(const EntryLocation& location, const std::vector<Chang
   }
 }
 
-bool NamespacePlan::step_known(std::size_t failed) const { return std::ranges::find(steps_, failed) != steps_.end(); }
+bool NamespacePlan::step_known(std::size_t failed) const { return std::ranges::contains(steps_, failed); }
 
 PlannedChange& NamespacePlan::remove_directory(Action action, const ChangeTarget& by, const Slot& slot,
                                                DirectoryHeader header, const std::vector<PartState>& parts) {
@@ -362,7 +362,7 @@ void NamespacePlan::release_content(Tree& tree, const Id& partition_key, const I
   write(std::move(key), encode_record(release));
 }
 
-bool NamespacePlan::has_entries(std::size_t failed) const { return std::ranges::find(empty_, failed) != empty_.end(); }
+bool NamespacePlan::has_entries(std::size_t failed) const { return std::ranges::contains(empty_, failed); }
 
 const EntryLocation* NamespacePlan::part_missing(std::size_t failed) const {
   for (const auto& [number, location] : parts_)

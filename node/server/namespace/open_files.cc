@@ -132,7 +132,7 @@ Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, 
   OpenFileRecord& open = stored.value;
   plan.require_version(key, stored.version);
   if (session) {
-    const bool listed = std::ranges::find(open.sessions, *session) != open.sessions.end();
+    const bool listed = std::ranges::contains(open.sessions, *session);
     const std::size_t sessions_max = OpenFileRecord::kSessionsMax / (read_only ? 2 : 1);
     // A key that may only read uses as many places as it leaves to other such keys.
     auto same_key = [&session](const Id& other) { return key_tag(other) == key_tag(*session); };
@@ -186,7 +186,7 @@ Task<Status> Tree::pin_open(Id directory, std::string name, Id session, Change c
 
 Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration timeout, std::optional<Id> attempt) {
   const dht::Key open_key = key_of(file, RecordKind::open_file), inode_key = key_of(file, RecordKind::header);
-  auto released = [&sessions](const Id& session) { return std::ranges::find(sessions, session) != sessions.end(); };
+  auto released = [&sessions](const Id& session) { return std::ranges::contains(sessions, session); };
   const ChangeTarget at = ChangeTarget::of_member(kRootDirectory);
   const Change change;
   TreeTransaction tx(*this, timeout);

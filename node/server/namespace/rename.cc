@@ -36,7 +36,7 @@ struct MovePaths {
 bool is_directory(const Slot& slot) { return slot.exists() && slot.entry.kind == EntryKind::directory; }
 
 bool contains(const std::vector<Ancestor>& directories, const Id& id) {
-  return std::ranges::find(directories, id, &Ancestor::id) != directories.end();
+  return std::ranges::contains(directories, id, &Ancestor::id);
 }
 
 // Returns `from` and the directories above it, up to the root or to one in `below`, which are left out. `stale` when

@@ -18,7 +18,7 @@ Error unknown_usage() {
 }
 
 bool has_quota_of(const std::vector<AppliedQuota>& quotas, const Id& directory) {
-  return std::ranges::find(quotas, directory, &AppliedQuota::directory) != quotas.end();
+  return std::ranges::contains(quotas, directory, &AppliedQuota::directory);
 }
 
 Task<Status> wait_for(Event& event) {

@@ -267,7 +267,7 @@ Task<Status> ChunkRecords::mark_checked(ChunkId chunk, std::vector<NodeId> prove
     // The garbage collector may have removed the record while the holders verified their copies.
     if (!record || record->checked) return false;
     record->checked = true;
-    auto doubtful = [&proven](const Holder& holder) { return std::ranges::find(proven, holder.node) == proven.end(); };
+    auto doubtful = [&proven](const Holder& holder) { return !std::ranges::contains(proven, holder.node); };
     std::erase_if(record->holders, doubtful);
     return true;
   };

@@ -12,9 +12,7 @@ constexpr std::size_t kSubstitutes = 4;
 // An endangered chunk gets this many copies immediately, without waiting for unavailable nodes.
 constexpr std::size_t kSafeCopies = 2;
 
-bool among(const std::vector<NodeId>& nodes, const NodeId& node) {
-  return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
-}
+bool among(const std::vector<NodeId>& nodes, const NodeId& node) { return std::ranges::contains(nodes, node); }
 
 // The largest failure that another copy can guard against.
 dht::Spread::Level largest_domain(Placement& placement) {

@@ -50,7 +50,7 @@ Task<Status> prove_all(Env& env, ChunkRecords& chunks, const FileServiceOptions&
   CO_ASSIGN_OR_RETURN(std::optional<ChunkRecord> record, co_await chunks.get(stored.chunk, timeout));
   if (!record || record->checked || record->stored_by == stored.stored_by) co_return Status();
   for (const Holder& holder : record->holders) {
-    if (std::ranges::find(proven, holder.node) != proven.end()) continue;
+    if (std::ranges::contains(proven, holder.node)) continue;
     auto compared = co_await prove_copy(env, options, holder.node, stored.chunk, timeout);
     if (compared.is(Code::cancelled)) co_return Code::cancelled;
     if (compared.ok()) proven.push_back(holder.node);

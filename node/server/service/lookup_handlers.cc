@@ -209,7 +209,7 @@ Task<Result<ObjectPage>> serve_object_listing(FileService& service, ResponseMemo
   Caller caller = service.caller_of(context);
   caller.lease_wait = LeaseWait::silent;
   const ObjectQuery& query = request.query;
-  if (query.from.size() > kPathMax || query.from < query.prefix || query.prefix.find('/') != std::string::npos)
+  if (query.from.size() > kPathMax || query.from < query.prefix || query.prefix.contains('/'))
     co_return Error(Code::invalid_argument, "the prefix or the first key of the listing is invalid");
   const ObjectPage irregular{.end = PageEnd::irregular};
   Tree& tree = service.names().tree();

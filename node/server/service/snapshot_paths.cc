@@ -38,7 +38,7 @@ Task<Status> apply_bucket_policies(Loop& loop, const Caller& caller, Path path, 
 }  // namespace
 
 bool FileService::may_be_snapshot(const std::string& path) const {
-  return options_.snapshots != nullptr && path.find(kSnapshotsName) != std::string::npos;
+  return options_.snapshots != nullptr && path.contains(kSnapshotsName);
 }
 
 Task<Result<FileService::ReadAt>> FileService::read_at(Caller caller, std::string path, Duration timeout) {

@@ -305,7 +305,7 @@ Task<Status> LockManager::wait_for_release(Id file, Duration limit) {
 void LockManager::wake_waiting(const Id& file, const FileLocks& before, const FileLocks& after) {
   auto [first, last] = waiting_.equal_range(file);
   if (first == last) return;
-  auto gone = [&after](const AdvisoryLock& held) { return std::ranges::find(after.held, held) == after.held.end(); };
+  auto gone = [&after](const AdvisoryLock& held) { return !std::ranges::contains(after.held, held); };
   if (std::ranges::none_of(before.held, gone)) return;
   for (; first != last; ++first) first->second->wake();
 }

@@ -288,12 +288,12 @@ TEST_CASE("failures to connect or to start a node are explained") {
   options.settings = {{"replicas", "4"}};
   auto even = Node::start(options);
   REQUIRE(even.is(Code::bad_config));
-  EXPECT(even.error().message.find("replicas") != std::string::npos);
+  EXPECT(even.error().message.contains("replicas"));
   options.settings = {{"crate", "true"}};
   EXPECT(Node::start(options).is(Code::bad_config));
   options.settings.clear();
   options.listen = "0.0.0.0:0";
-  EXPECT(Node::start(options).error().message.find("advertise") != std::string::npos);
+  EXPECT(Node::start(options).error().message.contains("advertise"));
 }
 
 TEST_CASE("a program changes sizes, punches and finds holes, and exchanges names") {

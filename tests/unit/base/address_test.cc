@@ -39,7 +39,7 @@ TEST_CASE("an invalid address is refused with the reason") {
     auto address = Address::parse(it.text);
     CAPTURE(it.text);
     REQUIRE(address.is(Code::invalid_argument));
-    EXPECT(address.error().message().find(it.reason) != std::string_view::npos);
+    EXPECT(address.error().message().contains(it.reason));
   }
   EXPECT(!Address::parse(std::string(300, 'a') + ":1").ok());
 }

@@ -174,7 +174,7 @@ TEST_CASE("path errors have their own codes and name the path") {
     std::string path = directory / "file";
     auto opened = co_await env.disk().open(path, plain);
     EXPECT(opened.is(Code::not_found));
-    EXPECT(opened.error().message().find(path) != std::string_view::npos);
+    EXPECT(opened.error().message().contains(path));
     opened = co_await env.disk().open(path, exclusive);
     EXPECT(opened.ok());
     opened = co_await env.disk().open(path, exclusive);

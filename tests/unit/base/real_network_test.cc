@@ -240,7 +240,7 @@ TEST_CASE("connecting to a port without a listener fails with unreachable") {
     (*listener)->close();
     auto refused = co_await env.network().connect(gone);
     EXPECT(refused.is(Code::unreachable));
-    EXPECT(refused.error().message().find(gone.to_string()) != std::string_view::npos);
+    EXPECT(refused.error().message().contains(gone.to_string()));
   };
   in_real_world(body);
 }

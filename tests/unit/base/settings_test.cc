@@ -35,7 +35,7 @@ template <class T>
 bool complains(const Result<T>& result, std::initializer_list<std::string_view> words) {
   if (!result.is(Code::bad_config)) return false;
   for (std::string_view word : words)
-    if (result.error().message().find(word) == std::string_view::npos) {
+    if (!result.error().message().contains(word)) {
       DOCTEST_MESSAGE("\"" << result.error().message() << "\" does not say \"" << word << "\"");
       return false;
     }
@@ -87,7 +87,7 @@ TEST_CASE("an unknown setting is named, with a suggestion") {
   EXPECT(complains(node.arguments({"--haertbeat=1s"}), {"\"--heartbeat\""}));
   auto far = node.arguments({"--frobnicate"});
   EXPECT(complains(far, {"--frobnicate"}));
-  EXPECT(far.error().message().find("did you mean") == std::string_view::npos);
+  EXPECT(!far.error().message().contains("did you mean"));
   EXPECT(complains(node.settings.read_json(R"({"partition": 1})", "a.json"),
                    {"a.json", "\"partition\"", "\"partitions\""}));
 }
@@ -128,10 +128,10 @@ TEST_CASE("an invalid file is refused with the position of the error") {
 TEST_CASE("the help shows each setting with its default") {
   Node node;
   std::string help = node.settings.help();
-  EXPECT(help.find("--heartbeat DURATION") != std::string::npos);
-  EXPECT(help.find("how often (default: 300ms)") != std::string::npos);
-  EXPECT(help.find("--topology all-to-all|ring") != std::string::npos);
-  EXPECT(help.find("small files (default: 64KiB)") != std::string::npos);
+  EXPECT(help.contains("--heartbeat DURATION"));
+  EXPECT(help.contains("how often (default: 300ms)"));
+  EXPECT(help.contains("--topology all-to-all|ring"));
+  EXPECT(help.contains("small files (default: 64KiB)"));
 }
 
 TEST_CASE("a text can have its own validation rule") {

@@ -141,7 +141,7 @@ TEST_CASE("a chunk survives the loss of any m of k + m shards up to 10 + 4, and 
             }
             REQUIRE(back.is(Code::damaged));
             std::string numbers = "only " + std::to_string(k - 1) + " of ";
-            bool named = back.error().to_string().find(numbers) != std::string::npos;
+            bool named = back.error().to_string().contains(numbers);
             REQUIRE(named);
             continue;
           }

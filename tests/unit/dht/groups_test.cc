@@ -142,9 +142,8 @@ TEST_CASE("a follower that lost entries that it had acknowledged is reported and
   for (int i = 0; i < 10; ++i) REQUIRE(rig.propose(leader).ok());
   REQUIRE(rig.world.run_until([&rig] { return rig.all_caught_up(); }, seconds(5)));
   rig.world.run_for(seconds(1));
-  rig.world.trace().set_sink([&reports](std::string_view line) {
-    reports += line.find("lost entries that it had acknowledged") != std::string_view::npos;
-  });
+  rig.world.trace().set_sink(
+      [&reports](std::string_view line) { reports += line.contains("lost entries that it had acknowledged"); });
   follower.power_cut();
   follower.drive().restore(old);
   follower.start();
@@ -188,7 +187,7 @@ TEST_CASE("a node refuses the metadata of another node without changing it") {
   rig.world.machine(1).kill();
   start_group_node(rig.world.machine(1), rig.shared, 2);
   rig.world.run_for(seconds(2));
-  EXPECT(rig.world.machine(1).fail_stop_reason().find("another node") != std::string::npos);
+  EXPECT(rig.world.machine(1).fail_stop_reason().contains("another node"));
   rig.world.machine(1).kill();
   start_group_node(rig.world.machine(1), rig.shared, 1);
   REQUIRE(rig.world.run_until([&rig] { return rig.leader() == 1; }, seconds(10)));

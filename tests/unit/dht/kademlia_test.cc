@@ -154,7 +154,7 @@ TEST_CASE("a node retries until it can join, and explains the failure when it gi
   };
   Status refused = nodes.world.run(nodes.world.machine(3), body);
   REQUIRE(refused.is(Code::timed_out));
-  EXPECT(refused.error().to_string().find("is this node itself") != std::string::npos);
+  EXPECT(refused.error().to_string().contains("is this node itself"));
 }
 
 TEST_CASE("no part of a lookup outlives its node") {

@@ -422,7 +422,7 @@ TEST_CASE("a node's state is restored from its file, and a corrupted file is ref
   store_le(file.data() + covered, xxh3(ByteView(file).first(covered)));
   auto older = decode_state(file);
   REQUIRE(older.is(Code::unsupported_version));
-  EXPECT(older.error().to_string().find("vortex restore") != std::string::npos);
+  EXPECT(older.error().to_string().contains("vortex restore"));
 }
 
 TEST_CASE("the list of members has the bytes of format 3") {

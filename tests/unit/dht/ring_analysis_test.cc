@@ -49,28 +49,28 @@ TEST_CASE("there is no warning if zones are balanced or not used") {
 TEST_CASE("copies that must share a zone cause a warning") {
   std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 4}, {"b", 4}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
-  EXPECT(warnings[0].find("3 copies must share a zone") != std::string::npos);
+  EXPECT(warnings[0].contains("3 copies must share a zone"));
   EXPECT(placement_warnings(ring_of({{"a", 4}, {"b", 4}}), 2).empty());
 }
 
 TEST_CASE("copies that must share the only zone cause a warning if it has a name") {
   std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 4}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
-  EXPECT(warnings[0].find("3 copies must share a zone: there is only one zone") != std::string::npos);
+  EXPECT(warnings[0].contains("3 copies must share a zone: there is only one zone"));
   EXPECT(placement_warnings(ring_of({{"a", 1}}), 3).empty());
 }
 
 TEST_CASE("nodes without a zone cause a warning if others have one") {
   std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 3}, {"b", 3}, {"", 3}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
-  EXPECT(warnings[0].find("3 nodes have no zone") != std::string::npos);
+  EXPECT(warnings[0].contains("3 nodes have no zone"));
 }
 
 TEST_CASE("a zone that is too small for its share causes a warning") {
   // Each of three zones holds a copy of everything; the third has a ninth of the capacity.
   std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 4}, {"b", 4}, {"c", 1}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
-  EXPECT(warnings[0].find("Zone \"c\" is too small: it must hold 33%") != std::string::npos);
+  EXPECT(warnings[0].contains("Zone \"c\" is too small: it must hold 33%"));
 }
 
 TEST_CASE("a preview shows how much data would move between which nodes") {
@@ -100,7 +100,7 @@ TEST_CASE("a preview warns only of what a change would make worse") {
     if (three.node(i).location.zone == "c") last = three.node(i).id;
   RingPreview worse = preview_bytes(three, without_node(three, last), 3, kTiB);
   REQUIRE_EQ(worse.warnings.size(), 1);
-  EXPECT(worse.warnings[0].find("must share a zone") != std::string::npos);
+  EXPECT(worse.warnings[0].contains("must share a zone"));
   EXPECT(preview_bytes(three, three, 3, kTiB).warnings.empty());
   EXPECT_EQ(preview_bytes(three, three, 3, kTiB).moved, 0);
 }

@@ -204,8 +204,8 @@ TEST_CASE("no response can run scripts in a browser") {
   served.start(make_visit, complete);
   served.world.run_for(seconds(10));
   for (const Visit* visit : {&streamed, &complete}) {
-    EXPECT(visit->received.find("\r\nContent-Security-Policy: sandbox\r\n") != std::string::npos);
-    EXPECT(visit->received.find("\r\nX-Content-Type-Options: nosniff\r\n") != std::string::npos);
+    EXPECT(visit->received.contains("\r\nContent-Security-Policy: sandbox\r\n"));
+    EXPECT(visit->received.contains("\r\nX-Content-Type-Options: nosniff\r\n"));
   }
 }
 

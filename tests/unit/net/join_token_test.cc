@@ -107,7 +107,7 @@ TEST_CASE("the text format of a join token never changes") {
 TEST_CASE("the id of a token does not reveal its secret") {
   JoinToken token = make_token();
   EXPECT_EQ(token.id().size(), 32);
-  EXPECT(to_hex(token.secret.view()).find(token.id()) == std::string::npos);
+  EXPECT(!to_hex(token.secret.view()).contains(token.id()));
   PresentedCredential presented = token.present();
   EXPECT_EQ(presented.credential_kind, CredentialKind::join_token);
   EXPECT_EQ(presented.credential, token.id());

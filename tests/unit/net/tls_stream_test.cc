@@ -159,7 +159,7 @@ TEST_CASE("an unexpected peer is refused, and both sides learn why") {
             "the peer is " + world.bob.id().short_hex() + ", expected " + expected.short_hex());
   REQUIRE(world.server_done);
   REQUIRE(world.server_done->is(Code::unauthenticated));
-  EXPECT(world.server_done->error().message().find("certificate") != std::string_view::npos);
+  EXPECT(world.server_done->error().message().contains("certificate"));
 }
 
 TEST_CASE("data written in any pieces arrives completely and in order, however the reads are split") {
@@ -415,6 +415,6 @@ TEST_CASE("a certificate that another key has signed, or a chain of certificates
   world.open(world.bob.id());
   REQUIRE(world.server_done);
   REQUIRE(world.server_done->is(Code::unauthenticated));
-  EXPECT(world.server_done->error().message().find(reason) != std::string::npos);
+  EXPECT(world.server_done->error().message().contains(reason));
   EXPECT(!world.server->peer_id());
 }

@@ -41,7 +41,7 @@ void expect_finding(Rig& rig, const dht::Key& key, const ByteVector& value, cons
   for (const std::string& finding : report.findings) findings += finding + "\n";
   CAPTURE(wanted);
   CAPTURE(findings);
-  EXPECT(findings.find(wanted) != std::string::npos);
+  EXPECT(findings.contains(wanted));
 }
 
 }  // namespace

@@ -78,7 +78,7 @@ TEST_CASE("a handle has the permissions of the path to which its directory was m
   for (const std::string& path : {directory, directory + "/f", directory + "/missing", file}) {
     auto found = look_up(path);
     REQUIRE(found.is(Code::expired));
-    EXPECT(found.error().message().find("secret") == std::string::npos);
+    EXPECT(!found.error().message().contains("secret"));
   }
   // The member remembers the former path, but refuses nothing because of it.
   REQUIRE(rig.rename("/secret/c", "/pub/in/d").ok());

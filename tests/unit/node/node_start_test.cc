@@ -46,7 +46,7 @@ Task<Status> find_key_and_bucket(Env& env, node::NodeOptions options) {
 }
 
 bool refused(const Status& started, const std::string& hint) {
-  return started.is(Code::bad_config) && started.error().message().find(hint) != std::string::npos;
+  return started.is(Code::bad_config) && started.error().message().contains(hint);
 }
 
 }  // namespace

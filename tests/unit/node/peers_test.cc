@@ -16,7 +16,7 @@ struct ThreePeers {
   }
   net::AskPeerResponse& at(std::size_t index) { return *answers[index].response; }
   Action action(const net::AskPeerResponse& own) const { return dht::choose_step(own, answers).action; }
-  bool first_waits(const char* why) { return dht::choose_step(at(0), answers).reason.find(why) != std::string::npos; }
+  bool first_waits(const char* why) { return dht::choose_step(at(0), answers).reason.contains(why); }
   void make_member(std::size_t index, std::string_view cluster) {
     at(index).cluster = sha256(as_bytes(cluster));
     at(index).admits = true;

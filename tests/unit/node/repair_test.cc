@@ -329,7 +329,7 @@ TEST_CASE("while more than a third of the members seem dead nothing is copied, a
   }
   all.heal();
   EXPECT_EQ(all.port.order.size(), 0);
-  EXPECT(all.repair.blocked_reason().find("3 of 6") != std::string::npos);
+  EXPECT(all.repair.blocked_reason().contains("3 of 6"));
   EXPECT_GT(all.repair.repair().left, 0);
   RepairSettings anyway;
   anyway.anyway = true;

@@ -216,7 +216,7 @@ TEST_CASE("a symbolic link gives no access to the snapshots of its target") {
     for (const Error& error : errors) {
       CAPTURE(error.to_string());
       EXPECT(error.code() == Code::permission_denied);
-      EXPECT(error.to_string().find("/private") == std::string::npos);
+      EXPECT(!error.to_string().contains("/private"));
     }
   }
   EXPECT_EQ(rig.list("/private/.snapshots"), "nightly");
@@ -232,7 +232,7 @@ TEST_CASE("creating a snapshot needs an administration key") {
   for (const Caller& caller : {rig.caller_with({"rw:/"}), rig.caller_with({"rw:/d", "a:/"})}) {
     auto taken = rig.take("/d/.snapshots/s", caller);
     REQUIRE(taken.is(Code::permission_denied));
-    EXPECT(taken.error().to_string().find("needs an administration key") != std::string::npos);
+    EXPECT(taken.error().to_string().contains("needs an administration key"));
   }
   EXPECT(rig.take("/d/.snapshots/s", rig.caller_with({"rwa:/"})).ok());
 }

@@ -442,7 +442,7 @@ TEST_CASE("no client can add wrong copies to a chunk that others use") {
   // The node that has no copy yet.
   auto body = [](Env&, FileRig* of, ChunkId id, std::vector<NodeId> has) -> Task<Status> {
     NodeId free = MemoryHolders::id(1);
-    for (std::size_t number = 1; std::ranges::find(has, free) != has.end(); ++number) free = MemoryHolders::id(number);
+    for (std::size_t number = 1; std::ranges::contains(has, free); ++number) free = MemoryHolders::id(number);
     const chunker::StoredChunk wrong =
         chunker::pack(chunker::ChunkBuffer::copy_of(random_bytes(4096, 99)), chunker::PackOptions());
     CO_ASSIGN_OR_RETURN(Receipt staged, co_await of->holders.put(free, id, 0, wrong.stored, seconds(1)));

@@ -104,10 +104,10 @@ TEST_CASE("all kinds of results are distinguished, and the campaign continues af
   EXPECT_EQ(run_one(stuck).outcome.failure, FailureKind::liveness);
   auto check = run_one(broken).outcome;
   EXPECT_EQ(check.failure, FailureKind::crash);
-  EXPECT(check.text.find("run.seed() == 0 at 1.000000000 of seed 1") != std::string::npos);
+  EXPECT(check.text.contains("run.seed() == 0 at 1.000000000 of seed 1"));
   auto hung = run_one(forever).outcome;
   EXPECT_EQ(hung.failure, FailureKind::liveness);
-  EXPECT(hung.text.find("limit") != std::string::npos);
+  EXPECT(hung.text.contains("limit"));
 }
 
 TEST_CASE("a campaign up to the largest seed terminates") {
@@ -126,7 +126,7 @@ TEST_CASE("a crash by a signal ends only its seed, not the campaign") {
   std::signal(SIGSEGV, SIG_DFL);
   auto crash = run_one(segfault).outcome;
   EXPECT_EQ(crash.failure, FailureKind::crash);
-  EXPECT(crash.text.find("Segmentation") != std::string::npos);
+  EXPECT(crash.text.contains("Segmentation"));
 }
 #endif
 
@@ -134,7 +134,7 @@ TEST_CASE("two runs of one seed that differ are reported with the first event th
   EXPECT_EQ(run_one(idle, true).outcome.failure, FailureKind::none);
   auto outcome = run_one(nondeterministic, true).outcome;
   EXPECT_EQ(outcome.failure, FailureKind::crash);
-  EXPECT(outcome.text.find("event 2: 0.000000000 world note this is time 3") != std::string::npos);
+  EXPECT(outcome.text.contains("event 2: 0.000000000 world note this is time 3"));
 }
 
 TEST_CASE("a fault plan in JSON is restored unchanged, and errors in it are reported") {

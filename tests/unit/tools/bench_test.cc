@@ -63,8 +63,8 @@ TEST_CASE("missed goals are shown in the table and in JSON") {
   EXPECT(!report.all_met());
 
   std::string table = to_table({report}, std::nullopt);
-  EXPECT(table.find("1,234,567") != std::string::npos);
-  EXPECT(table.find("MISSED") != std::string::npos);
+  EXPECT(table.contains("1,234,567"));
+  EXPECT(table.contains("MISSED"));
   auto json = nlohmann::json::parse(to_json({report}, Limits()));
   EXPECT_EQ(json["runs"][0]["met"], true);
   EXPECT_EQ(json["runs"][1]["met"], false);

@@ -40,7 +40,7 @@ TEST_CASE("a process that exits before it is ready fails with its last output") 
   ChildLog log;
   auto started = start_shell(log, "echo first >&2; echo 'the disk is on fire' >&2; exit 3");
   REQUIRE(!started.ok());
-  EXPECT(started.error().message().find("the disk is on fire") != std::string_view::npos);
+  EXPECT(started.error().message().contains("the disk is on fire"));
   EXPECT(!start_child({"/nowhere/program"}, log.path, seconds(20)).ok());
 }
 
@@ -48,7 +48,7 @@ TEST_CASE("a process that never becomes ready is not left running") {
   ChildLog log;
   std::string message;
   // On a busy machine the shell may need more time to print its process id, which ends the message.
-  for (Duration timeout = milliseconds(300); message.find(": ") == std::string::npos; timeout *= 4) {
+  for (Duration timeout = milliseconds(300); !message.contains(": "); timeout *= 4) {
     auto started = start_shell(log, "echo $$ >&2; exec sleep 1000", timeout);
     REQUIRE(!started.ok());
     message = std::string(started.error().message());

@@ -87,7 +87,7 @@ TEST_CASE("a command that passes arguments on accepts them only after --") {
   EXPECT_EQ(cli::run({up}, {"up", "--loud", "--", "--flag", "3"}, out, err), 0);
   EXPECT_EQ(out.str(), "--flag\n3\n");
   EXPECT_EQ(cli::run({up}, {"up", "3"}, out, err), 2);
-  EXPECT(err.str().find("unexpected argument '3' for 'up'") != std::string::npos);
+  EXPECT(err.str().contains("unexpected argument '3' for 'up'"));
 }
 
 TEST_CASE("the longest matching command name is selected") {
@@ -99,16 +99,16 @@ TEST_CASE("a usage error exits with status 2 and a suggestion") {
   Echoed ran = run_words({"chnuk", "a"});
   EXPECT_EQ(ran.status, 2);
   EXPECT_EQ(ran.err, "vortex: unknown command 'chnuk'\nhint: did you mean 'chunk'?\n");
-  EXPECT(run_words({"chunk", "--luod", "a"}).err.find("'--loud'") != std::string::npos);
-  EXPECT(run_words({"chunk"}).err.find("requires WORD") != std::string::npos);
-  EXPECT(run_words({"chunk", "a", "b", "c"}).err.find("unexpected argument 'c'") != std::string::npos);
-  EXPECT(run_words({"chunk", "a", "--times"}).err.find("--times N") != std::string::npos);
-  EXPECT(run_words({"chunk", "a", "--loud=yes"}).err.find("takes no value") != std::string::npos);
+  EXPECT(run_words({"chunk", "--luod", "a"}).err.contains("'--loud'"));
+  EXPECT(run_words({"chunk"}).err.contains("requires WORD"));
+  EXPECT(run_words({"chunk", "a", "b", "c"}).err.contains("unexpected argument 'c'"));
+  EXPECT(run_words({"chunk", "a", "--times"}).err.contains("--times N"));
+  EXPECT(run_words({"chunk", "a", "--loud=yes"}).err.contains("takes no value"));
   for (const char* number : {"x", "", "-1", "nan", "inf", "1x"}) {
     CAPTURE(number);
     Echoed wrong = run_words({"chunk", "a", "--times", number});
     EXPECT_EQ(wrong.status, 2);
-    EXPECT(wrong.err.find("for --times: expected a number") != std::string::npos);
+    EXPECT(wrong.err.contains("for --times: expected a number"));
   }
   EXPECT_EQ(run_words({}).status, 2);
   EXPECT_EQ(run_words({"--", "--json"}).status, 2);
@@ -142,31 +142,31 @@ TEST_CASE("the second column of the help is aligned, also after non-ASCII text")
   narrow.name = "cat", narrow.arguments = "PATH…", narrow.summary = "prints";
   wide.name = "find", wide.arguments = "PATH", wide.summary = "looks";
   std::string text = cli::help_text({narrow, wide});
-  EXPECT(text.find("  cat PATH…  prints\n") != std::string::npos);
-  EXPECT(text.find("  find PATH  looks\n") != std::string::npos);
+  EXPECT(text.contains("  cat PATH…  prints\n"));
+  EXPECT(text.contains("  find PATH  looks\n"));
 }
 
 TEST_CASE("help lists all commands, and each command has its own help") {
   for (auto words : std::vector<std::vector<std::string>>{{"help"}, {"--help"}, {"-h"}}) {
     Echoed ran = run_words(words);
     EXPECT_EQ(ran.status, 0);
-    EXPECT(ran.out.find("wal inspect WORD…") != std::string::npos);
+    EXPECT(ran.out.contains("wal inspect WORD…"));
   }
   for (auto words : std::vector<std::vector<std::string>>{{"help", "chunk"}, {"chunk", "--help"}}) {
     Echoed ran = run_words(words);
     EXPECT_EQ(ran.status, 0);
-    EXPECT(ran.out.find("-t, --times N") != std::string::npos);
+    EXPECT(ran.out.contains("-t, --times N"));
   }
   Echoed unknown = run_words({"help", "chunks"});
   EXPECT_EQ(unknown.status, 2);
-  EXPECT(unknown.err.find("'chunk'") != std::string::npos);
+  EXPECT(unknown.err.contains("'chunk'"));
 }
 
 TEST_CASE("a failure to write the output is an error") {
   std::ostringstream out, err;
   out.setstate(std::ios::badbit);
   EXPECT_EQ(run({echo("chunk")}, {"chunk", "a"}, out, err), 1);
-  EXPECT(err.str().find("cannot write to standard output") != std::string::npos);
+  EXPECT(err.str().contains("cannot write to standard output"));
 }
 
 TEST_CASE("names are similar when up to a third differs, or when one is a prefix") {

@@ -82,7 +82,7 @@ TEST_CASE("missing and invalid connection settings are reported") {
     REQUIRE(!settings.ok());
     return std::string(settings.error().message());
   };
-  auto says = [](const std::string& error, const char* what) { return error.find(what) != std::string::npos; };
+  auto says = [](const std::string& error, const char* what) { return error.contains(what); };
   auto set = [](const char* flag, std::string value) {
     return [flag, value](ClientEnvironment& environment) { environment.invocation.set(flag, value); };
   };

@@ -64,8 +64,7 @@ std::vector<MembershipView> same_views(const remote::ClusterState& state) {
 bool says(const std::vector<Finding>& findings, Finding::Severity severity, const std::string& problem,
           const std::string& fix) {
   return std::ranges::any_of(findings, [&](const Finding& finding) {
-    return finding.severity == severity && finding.problem.find(problem) != std::string::npos &&
-           finding.fix.find(fix) != std::string::npos;
+    return finding.severity == severity && finding.problem.contains(problem) && finding.fix.contains(fix);
   });
 }
 
@@ -374,7 +373,7 @@ TEST_CASE("a cluster is not healthy while replicas on an old disk are listed as 
   EXPECT(says(diagnose(state, {}), Finding::Severity::pending, "until other nodes have confirmed its start", ""));
   state.waiting.clear();
   state.damaged.emplace_back().count = 16;
-  EXPECT(state.problem().find("16 outdated or damaged metadata replicas") != std::string::npos);
+  EXPECT(state.problem().contains("16 outdated or damaged metadata replicas"));
 }
 
 TEST_CASE("missing copies, paused repair and full disks are reported, and shown by every command") {

@@ -53,7 +53,7 @@ TEST_CASE("hints depend on what was attempted, and on the state of the cluster")
 
 TEST_CASE("root.key is recommended only if no lesser key would do") {
   auto hint = [](Reason why) { return administration_hint(Error(Code::permission_denied, why, "any words")); };
-  EXPECT(hint(Reason::none).find("root.key") != std::string::npos);
+  EXPECT(hint(Reason::none).contains("root.key"));
   EXPECT_EQ(hint(Reason::not_owner), "an administrator can do it for you");
   EXPECT(hint(Reason::needs_read_all).ends_with("vortex key create r:/"));
   EXPECT(hint(Reason::missing_right).starts_with("use an access key with this"));
@@ -71,7 +71,7 @@ TEST_CASE("a refused connection is blamed on the access key only if that can be 
   Failure plain = explain_connection(refused, net::Transport::plain);
   EXPECT_EQ(plain.error.message(), "cannot connect to a:1: this cluster requires TLS");
   EXPECT_EQ(plain.hint, "");
-  EXPECT(explain_connection(refused, net::Transport::tls).hint.find("access key") != std::string::npos);
+  EXPECT(explain_connection(refused, net::Transport::tls).hint.contains("access key"));
 }
 
 TEST_CASE("the root directory cannot be removed, however it is written") {

@@ -89,19 +89,19 @@ TEST_CASE("an invalid setting is named") {
   for (const auto& [arguments, named] : wrong) {
     std::string error = complaint_about(arguments);
     DOCTEST_INFO(error);
-    EXPECT(error.find(named) != std::string::npos);
+    EXPECT(error.contains(named));
   }
 }
 
 TEST_CASE("help and version are printed, and errors refer to the help") {
   std::ostringstream out, err;
   EXPECT_EQ(run_node_program({"--help"}, out, err), 0);
-  EXPECT(out.str().find("--rereplicate-after") != std::string::npos);
+  EXPECT(out.str().contains("--rereplicate-after"));
   EXPECT_EQ(run_node_program({"--version"}, out, err), 0);
-  EXPECT(out.str().find("vortex-node ") != std::string::npos);
+  EXPECT(out.str().contains("vortex-node "));
   EXPECT_EQ(err.str(), "");
   EXPECT_EQ(run_node_program({"--dtaa", "x"}, out, err), 2);
-  EXPECT(err.str().find("did you mean \"--data\"") != std::string::npos);
+  EXPECT(err.str().contains("did you mean \"--data\""));
 }
 
 TEST_CASE("after a log rotation the file is created again, with the same descriptor") {
@@ -123,9 +123,9 @@ TEST_CASE("after a log rotation the file is created again, with the same descrip
     all << std::ifstream(name).rdbuf();
     return all.str();
   };
-  EXPECT(text(path + ".1").find("before") != std::string::npos);
-  EXPECT(text(path).find("after") != std::string::npos);
-  EXPECT(text(path).find("before") == std::string::npos);
+  EXPECT(text(path + ".1").contains("before"));
+  EXPECT(text(path).contains("after"));
+  EXPECT(!text(path).contains("before"));
   std::filesystem::remove(path);
   std::filesystem::remove(path + ".1");
   EXPECT(LogFile::open("/nowhere/at/all/log").is(Code::bad_config));

@@ -40,7 +40,7 @@ std::map<char, std::size_t> letters_in(const std::string& text, std::size_t rows
   return counts;
 }
 
-bool has(const std::string& text, std::string_view part) { return text.find(part) != std::string::npos; }
+bool has(const std::string& text, std::string_view part) { return text.contains(part); }
 
 NodeView node_view(const std::string& address, const std::string& zone, const std::string& health) {
   NodeView node;

@@ -42,7 +42,7 @@ TEST_CASE("an intact log is summarized, a damaged one exits with status 7, a mis
   EXPECT_GE(segment.at("records"), 10);
 
   std::string file = segment.at("file");
-  if (file.find('/') == std::string::npos) file = place + "/" + file;
+  if (!file.contains('/')) file = place + "/" + file;
   // In the middle of the log and inside a record, since groups begin at block boundaries.
   std::uint64_t middle = segment.at("used").get<std::uint64_t>() / 2;
   flip_byte(file, middle / wal::kBlock * wal::kBlock + 1000);

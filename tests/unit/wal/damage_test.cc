@@ -273,7 +273,7 @@ TEST_CASE("a bit that flips after the start is detected when records are read ag
   auto body = [&rig](Env&, wal::Log& log) { return flip_and_replay(rig, log); };
   auto replayed = rig.with_log<std::string>(body);
   REQUIRE(replayed.ok());
-  EXPECT(replayed->find("damaged") != std::string::npos);
+  EXPECT(replayed->contains("damaged"));
 }
 
 TEST_CASE("a bit that flips once during a read changes nothing") {
@@ -322,8 +322,8 @@ TEST_CASE("a copy of a segment, or a segment of another log, is refused by name 
     REQUIRE(log.rig.world.run(log.rig.machine, [&](Env& env) { return replace_file(env.disk(), path, bytes); }).ok());
     auto refused = log.rig.reopen();
     REQUIRE(refused.is(Code::damaged));
-    EXPECT(refused.error().message().find("000099.wal") != std::string::npos);
-    EXPECT(refused.error().message().find(source == &log ? "both claim" : "different logs") != std::string::npos);
+    EXPECT(refused.error().message().contains("000099.wal"));
+    EXPECT(refused.error().message().contains(source == &log ? "both claim" : "different logs"));
   }
   REQUIRE(log.rig.world.run(log.rig.machine, [&](Env& env) { return env.disk().remove(path); }).ok());
   EXPECT(*log.rig.reopen() == log.contents);

@@ -195,7 +195,7 @@ TEST_CASE("a group size that is too small for the table of owners is refused") {
   auto look = [](Env&, wal::Log& log) -> Task<Result<Contents>> { return contents(log); };
   auto refused = rig.with_log<Contents>(look, small);
   REQUIRE(refused.is(Code::bad_config));
-  EXPECT(refused.error().to_string().find("group_bytes") != std::string::npos);
+  EXPECT(refused.error().to_string().contains("group_bytes"));
   auto back = rig.with_log<Contents>(look, large);
   REQUIRE(back.ok());
   EXPECT_EQ(back->size(), 400u);

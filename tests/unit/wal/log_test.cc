@@ -283,7 +283,7 @@ TEST_CASE("invalid options are refused by name") {
   auto nothing = [](Env&, wal::Log&) -> Task<Result<int>> { co_return 0; };
   auto refused = rig.with_log<int>(nothing, options);
   REQUIRE(refused.is(Code::bad_config));
-  EXPECT(std::string(refused.error().message()).find("group_bytes") != std::string::npos);
+  EXPECT(std::string(refused.error().message()).contains("group_bytes"));
 }
 
 TEST_CASE("inspecting prints the content and changes nothing") {
@@ -298,7 +298,7 @@ TEST_CASE("inspecting prints the content and changes nothing") {
   REQUIRE(report.ok());
   std::string text = to_text(*report);
   INFO(text);
-  EXPECT(text.find("segment 1 000000.wal: groups 1 to") != std::string::npos);
+  EXPECT(text.contains("segment 1 000000.wal: groups 1 to"));
   EXPECT(text.ends_with("no damage found\n"));
   EXPECT(*rig.machine.drive().peek("wal/000001.wal") == *before);
 }

@@ -501,7 +501,7 @@ TEST_CASE("a store with a segment under another name is refused until that file 
   write_file(rig, copy, *rig.stored().peek(rig.files("segment-").at(0)));
   const Status refused = rig.open();
   REQUIRE(refused.is(Code::damaged));
-  EXPECT(refused.error().message().find(copy) != std::string::npos);
+  EXPECT(refused.error().message().contains(copy));
   REQUIRE(remove_file(rig, copy).ok());
   REQUIRE(rig.open().ok());
   EXPECT(rig.get(model_id(0)).ok());

@@ -184,7 +184,7 @@ void ValueModel::on_erase_ended(Key& key, const Event& event) {
 
 void ValueModel::on_synced(Key& key, const Event& event) {
   // An erasure has started, or even ended, in the meantime: its result will determine the state.
-  if (std::find(key.numbers.begin(), key.numbers.end(), event.number) == key.numbers.end()) return;
+  if (!std::ranges::contains(key.numbers, event.number)) return;
   key.durable_number = std::max(key.durable_number, event.number);
   if (key.erasing) return;
   key.durable = Key::State::present;
