@@ -21,7 +21,7 @@ Task<Result<T>> with_deadline(Env& env, Instant at, Task<Result<T>> task) {
     late = true;
     group.cancel();
   };
-  TimerId timer = env.clock().call_at(at, std::move_only_function<void()>(expire));
+  TimerId timer = env.clock().call_at(at, expire);
   auto body = [](Task<Result<T>> inner, std::optional<Result<T>>& out, WaitPoint& wait_point) -> Task<void> {
     auto value = co_await std::move(inner);
     out.emplace(std::move(value));

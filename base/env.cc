@@ -5,7 +5,7 @@ namespace vnetfs {
 Task<Status> sleep_until(Env& env, Instant at) {
   WaitPoint wait_point(env.loop());
   auto wake = [&wait_point] { wait_point.wake(); };
-  TimerId timer = env.clock().call_at(at, std::move_only_function<void()>(wake));
+  TimerId timer = env.clock().call_at(at, wake);
   bool woken = co_await wait_point.wait();
   if (woken) co_return Status();
   env.clock().cancel(timer);

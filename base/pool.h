@@ -30,7 +30,7 @@ class Pool {
     std::optional<std::invoke_result_t<F&>> result;
     auto job = [&work, &result] { result.emplace(work()); };
     auto done = [&wait_point] { wait_point.wake(); };
-    submit(std::move_only_function<void()>(job), std::move_only_function<void()>(done));
+    submit(job, done);
     co_await wait_point.wait_uncancellable();
     co_return std::move(*result);
   }

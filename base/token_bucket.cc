@@ -40,7 +40,7 @@ Task<Status> TokenBucket::take(double units) {
     // Rounded up, because waking too early would cause another wait.
     double missing = std::min(units, burst_) - tokens_;
     Duration pause(static_cast<std::int64_t>(std::ceil(missing / rate_ * 1e9)) + 1);
-    TimerId timer = env_.clock().call_at(env_.now() + pause, std::move_only_function<void()>(wake));
+    TimerId timer = env_.clock().call_at(env_.now() + pause, wake);
     bool woken = co_await first_.wait();
     env_.clock().cancel(timer);
     if (!woken) co_return Code::cancelled;

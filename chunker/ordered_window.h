@@ -89,10 +89,10 @@ class OrderedWindow {
     ++running_;
     auto run = [slot] {
       slot->result.emplace(slot->work());
-      slot->work = std::move_only_function<T()>();
+      slot->work = nullptr;
     };
     auto done = [this, slot] { ended(*slot); };
-    pool_.submit(std::move_only_function<void()>(run), std::move_only_function<void()>(done));
+    pool_.submit(run, done);
     co_return Status();
   }
 

@@ -26,7 +26,7 @@ class DeadlineTimer {
       delay_ = env_.now() - at_;
       due_();
     };
-    timer_ = env_.clock().call_at(deadline, std::move_only_function<void()>(expired));
+    timer_ = env_.clock().call_at(deadline, expired);
   }
   void cancel() {
     if (timer_ != kNoTimer) env_.clock().cancel(timer_);

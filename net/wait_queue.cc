@@ -13,7 +13,7 @@ Task<Status> WaitQueue::wait(Instant deadline, Instant since) {
     leave(waiter);
     waiter.wait_point.wake();
   };
-  TimerId timer = env_.clock().call_at(deadline, std::move_only_function<void()>(expire));
+  TimerId timer = env_.clock().call_at(deadline, expire);
   bool woken = co_await waiter.wait_point.wait();
   if (!waiter.expired) env_.clock().cancel(timer);
   if (woken && !waiter.expired) co_return Status();

@@ -346,7 +346,7 @@ Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, Ad
       late = true;
       connecting.cancel();
     };
-    timer = clock_.call_at(clock_.now() + kAttemptMax, std::move_only_function<void()>(give_up));
+    timer = clock_.call_at(clock_.now() + kAttemptMax, give_up);
   }
   socket.async_connect(target, connecting.start());
   error = co_await connecting.wait();

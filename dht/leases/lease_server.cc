@@ -179,7 +179,7 @@ std::optional<Instant> LeaseServer::blocked_until(Leadership& leadership, const 
 
 Task<bool> LeaseServer::wait(Leadership& leadership, Instant until) {
   Event& changed = leadership.changed;
-  TimerId timer = env_.clock().call_at(until, std::move_only_function<void()>([&changed] { changed.notify_all(); }));
+  TimerId timer = env_.clock().call_at(until, [&changed] { changed.notify_all(); });
   const bool woken = co_await changed.wait();
   env_.clock().cancel(timer);
   co_return woken;

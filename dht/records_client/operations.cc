@@ -85,8 +85,7 @@ Task<Result<Operations::Ticket>> Operations::begin(PartitionNumber partition, In
     }
     if (session->id != 0 && session->next - session->acknowledged() < kSessionWindow) co_return Ticket(session);
     // Another operation is opening it, or the oldest operation blocks the window.
-    TimerId timer =
-        env_.clock().call_at(deadline, std::move_only_function<void()>([session] { session->changed.notify_all(); }));
+    TimerId timer = env_.clock().call_at(deadline, [session] { session->changed.notify_all(); });
     bool woken = co_await session->changed.wait();
     env_.clock().cancel(timer);
     if (!woken) co_return Code::cancelled;

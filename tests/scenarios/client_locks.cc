@@ -89,9 +89,8 @@ Task<Status> count_up(Client& client, Dice& dice, LockResults& results, std::siz
   lock.owner = owner;
   const node::ClientSession::Ticket ticket = client.session.new_ticket();
   if (dice.one_in(8))
-    client.base.env.clock().call_at(
-        client.base.env.now() + dice.between(milliseconds(1), seconds(3)),
-        std::move_only_function<void()>([&client, ticket] { client.session.interrupt(ticket); }));
+    client.base.env.clock().call_at(client.base.env.now() + dice.between(milliseconds(1), seconds(3)),
+                                    [&client, ticket] { client.session.interrupt(ticket); });
   CO_ASSIGN_OR_RETURN(node::LockAnswer answer, co_await client.session.lock(opened.id, opened.handle, lock, ticket));
   if (answer.outcome == net::LockOutcome::withdrawn) ++results.interrupted;
   if (!answer.granted()) co_return Status();

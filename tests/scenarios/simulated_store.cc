@@ -47,7 +47,7 @@ class SimulatedBackend final : public node::Backend {
   Task<Status> travel() {
     while (store_->hangs) {
       WaitPoint later(env_.loop());
-      env_.clock().call_at(env_.now() + seconds(1), std::move_only_function<void()>([&later] { later.wake(); }));
+      env_.clock().call_at(env_.now() + seconds(1), [&later] { later.wake(); });
       co_await later.wait_uncancellable();
     }
     const bool slow = env_.random().chance(store_->trouble);

@@ -103,7 +103,7 @@ struct FaultCycle {
   void enter(bool down) const {
     if (machine->faults().cycle != number) return;
     set(*machine, down);
-    machine->world().after(down ? down_for : up_for, std::move_only_function<void()>([*this, down] { enter(!down); }));
+    machine->world().after(down ? down_for : up_for, [*this, down] { enter(!down); });
   }
 };
 void end_cycle(FaultTarget& target) {
@@ -334,7 +334,7 @@ Status apply(World& world, const Fault& fault) {
   action->begin(target);
   if (fault.lasts > Duration(0)) {
     auto end = [&world, fault] { undo(world, fault); };
-    world.after(fault.lasts, std::move_only_function<void()>(end));
+    world.after(fault.lasts, end);
   }
   return Status();
 }
@@ -346,7 +346,7 @@ Status start(World& world, const FaultPlan& plan) {
       Status applied = apply(world, fault);
       CHECK(applied.ok());
     };
-    world.after(fault.at, std::move_only_function<void()>(begin));
+    world.after(fault.at, begin);
   }
   return Status();
 }

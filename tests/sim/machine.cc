@@ -149,7 +149,7 @@ void Machine::start_later() {
   auto start_now = [this] {
     if (!running() && powered_) start();
   };
-  world_.after(*restart_delay_, std::move_only_function<void()>(start_now));
+  world_.after(*restart_delay_, start_now);
 }
 
 void Machine::destroy_process() {

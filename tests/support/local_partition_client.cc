@@ -22,7 +22,7 @@ Outcome LocalNetwork::apply(PartitionNumber partition, Command command) {
 
 void LocalNetwork::apply_later(PartitionNumber partition, Command command, Duration delay) {
   auto arrive = [this, partition, late = std::move(command)] { (void)apply(partition, late); };
-  after_(delay, std::move_only_function<void()>(std::move(arrive)));
+  after_(delay, std::move(arrive));
 }
 
 Duration LocalPartitionClient::draw(Duration max) {

@@ -114,8 +114,7 @@ Task<void> Connections::stop() {
   auto close_all = [this] {
     for (const auto& each : std::exchange(by_host_, {})) each.second.lock()->close();
   };
-  const TimerId timer =
-      env_.clock().call_at(env_.now() + kLastResponsesTimeout, std::move_only_function<void()>(close_all));
+  const TimerId timer = env_.clock().call_at(env_.now() + kLastResponsesTimeout, close_all);
   co_await relaying_.join();
   env_.clock().cancel(timer);
 }

@@ -75,8 +75,7 @@ Task<Status> GrpcProcess::start() {
 Task<void> GrpcProcess::stop() {
   stopping_ = true;
   if (link_) ::kill(pid_, SIGTERM);
-  const TimerId timer = env_.clock().call_at(env_.now() + kGrpcStopTimeout,
-                                             std::move_only_function<void()>([this] { supervising_.cancel(); }));
+  const TimerId timer = env_.clock().call_at(env_.now() + kGrpcStopTimeout, [this] { supervising_.cancel(); });
   co_await supervising_.join();
   env_.clock().cancel(timer);
 }
@@ -133,8 +132,7 @@ Task<void> GrpcProcess::supervise() {
   const net::ReportProblems report = node_.problems_of("grpc");
   for (Status running;;) {
     if (running.ok()) {
-      const TimerId stable = env_.clock().call_at(env_.now() + kGrpcStableAfter,
-                                                  std::move_only_function<void()>([&report] { report({}); }));
+      const TimerId stable = env_.clock().call_at(env_.now() + kGrpcStableAfter, [&report] { report({}); });
       co_await serve_link();
       env_.clock().cancel(stable);
       running = Error(Code::failed, "vortex-grpc ended with status " + std::to_string(reap()));

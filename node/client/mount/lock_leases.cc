@@ -73,8 +73,7 @@ Task<void> LockLeases::hold(MountedInode& inode) {
 Task<void> LockLeases::await_end(LockLease& lease, Event& changed) {
   bool woken = !group_.cancelled();
   while (woken && !lease.recalled && env_.now() < lease.used + kLocksIdle) {
-    const TimerId timer = env_.clock().call_at(lease.used + kLocksIdle,
-                                               std::move_only_function<void()>([&changed] { changed.notify_all(); }));
+    const TimerId timer = env_.clock().call_at(lease.used + kLocksIdle, [&changed] { changed.notify_all(); });
     woken = co_await changed.wait();
     env_.clock().cancel(timer);
   }

@@ -143,7 +143,7 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
       ++search.running;
       asking.spawn(ask_for_members(search, nodes[next++], attempt_timeout));
       auto wake = [&search] { search.changed.notify_all(); };
-      if (next < nodes.size()) timer = env_.clock().call_at(ask_next, std::move_only_function<void()>(wake));
+      if (next < nodes.size()) timer = env_.clock().call_at(ask_next, wake);
     }
     if (!search.members && search.running > 0) cancelled = !co_await search.changed.wait();
     env_.clock().cancel(timer);

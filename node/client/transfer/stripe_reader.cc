@@ -205,7 +205,7 @@ Task<Status> StripeReader::Requests::wait() {
   Status status;
   if (!ended_) {
     auto wake = [this] { changed_.notify_all(); };
-    const TimerId timer = next ? env_.clock().call_at(*next, std::move_only_function<void()>(wake)) : kNoTimer;
+    const TimerId timer = next ? env_.clock().call_at(*next, wake) : kNoTimer;
     status = co_await changed_.notified();
     env_.clock().cancel(timer);
   }

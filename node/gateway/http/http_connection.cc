@@ -64,7 +64,7 @@ void HttpConnection::limit(Duration timeout) {
   if (deadline_ >= timer_at_) return;  // check_limit() sets it again
   env_.clock().cancel(timer_);
   timer_at_ = deadline_;
-  timer_ = env_.clock().call_at(deadline_, std::move_only_function<void()>([this] { check_limit(); }));
+  timer_ = env_.clock().call_at(deadline_, [this] { check_limit(); });
 }
 
 void HttpConnection::check_limit() {

@@ -223,8 +223,7 @@ Task<void> HttpServer::stop() {
     connection->close_soon();
     if (connection->idle()) connection->close();
   }
-  const TimerId timer =
-      env_.clock().call_at(env_.now() + kStopTimeout, std::move_only_function<void()>([this] { serving_.cancel(); }));
+  const TimerId timer = env_.clock().call_at(env_.now() + kStopTimeout, [this] { serving_.cancel(); });
   co_await join_or_cancel(serving_);
   env_.clock().cancel(timer);
 }

@@ -111,7 +111,7 @@ Task<void> GarbageCollector::try_one(Task<Status> task, WorkId id, Slot slot) {
     if (!long_work) work.cancel();
     slot.permit.release();
   };
-  const TimerId timer = env_.clock().call_at(begun + kTimeSlice, std::move_only_function<void()>(slice_over));
+  const TimerId timer = env_.clock().call_at(begun + kTimeSlice, slice_over);
   running_.insert(id);
   work.spawn(keep_status(std::move(task), done));
   co_await join_or_cancel(work);

@@ -64,8 +64,7 @@ Task<void> LeaseRecalls::notify(FoundLease found, std::shared_ptr<Recall> recall
 Task<Status> LeaseRecalls::await(FoundLease found, Instant until, LeaseWait wait) {
   const std::shared_ptr<Recall> recall = begin(found);
   if (!recall) co_return file_is_leased();
-  const TimerId timer =
-      env_.clock().call_at(until, std::move_only_function<void()>([recall] { recall->changed.notify_all(); }));
+  const TimerId timer = env_.clock().call_at(until, [recall] { recall->changed.notify_all(); });
   auto is_passed = [&] { return wait == LeaseWait::silent && is_silent(recall->lease); };
   bool woken = true;
   while (woken && !recall->ended.has_value() && !is_passed() && env_.now() < until)

@@ -113,8 +113,7 @@ Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::Reque
   const Caller caller = files_->caller_of(context);
   CO_ASSIGN_OR_RETURN(const ClientPtr client, find_or_add(session_id(caller.key, request.session), caller.key));
   const Instant until = env_.now() + kLeaseWatchTime;
-  const TimerId timer =
-      env_.clock().call_at(until, std::move_only_function<void()>([client] { client->changed.notify_all(); }));
+  const TimerId timer = env_.clock().call_at(until, [client] { client->changed.notify_all(); });
   bool woken = true;
   ++client->watching;
   while (woken && client->recalled.empty() && env_.now() < until) woken = co_await client->changed.wait();

@@ -293,8 +293,7 @@ Task<Status> LockManager::wait_for_release(Id file, Duration limit) {
   WaitPoint point(env_.loop());
   auto entry = waiting_.emplace(file, &point);
 
-  const TimerId timer =
-      env_.clock().call_at(env_.now() + limit, std::move_only_function<void()>([&point] { point.wake(); }));
+  const TimerId timer = env_.clock().call_at(env_.now() + limit, [&point] { point.wake(); });
   const bool woken = co_await point.wait();
   env_.clock().cancel(timer);
   waiting_.erase(entry);

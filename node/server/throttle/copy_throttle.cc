@@ -70,7 +70,7 @@ void CopyThrottle::report_rate(double rate) {
     rate_gauge_.set(0);
     latency_gauge_.set(0);
   };
-  forget_ = env_.clock().call_at(env_.now() + kReportedFor, std::move_only_function<void()>(forget));
+  forget_ = env_.clock().call_at(env_.now() + kReportedFor, forget);
 }
 
 std::string CopyThrottle::limit_reason() const {

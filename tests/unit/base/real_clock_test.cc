@@ -24,7 +24,7 @@ TEST_CASE("timers fire in order and never early, and cancelled ones do not fire"
         Fired entry{at, env.now()};
         fired.push_back(entry);
       };
-      timers.push_back(env.clock().call_at(at, std::move_only_function<void()>(action)));
+      timers.push_back(env.clock().call_at(at, action));
       due.push_back(at);
     }
     std::multiset<Instant> expected(due.begin(), due.end());
@@ -57,7 +57,7 @@ TEST_CASE("timers of the same instant fire in the order in which they were set, 
     Instant past = env.now() - seconds(1);
     for (int i = 0; i < 20; ++i) {
       auto action = [&order, i] { order.push_back(i); };
-      env.clock().call_at(past, std::move_only_function<void()>(action));
+      env.clock().call_at(past, action);
     }
     EXPECT(order.empty());
     auto slept = co_await sleep_for(env, milliseconds(1));
@@ -76,9 +76,9 @@ TEST_CASE("a timer can cancel other timers and set new ones while it fires") {
       ++fired;
       env.clock().cancel(victim);
       auto second = [&fired] { ++fired; };
-      env.clock().call_at(env.now(), std::move_only_function<void()>(second));
+      env.clock().call_at(env.now(), second);
     };
-    env.clock().call_at(env.now() + milliseconds(1), std::move_only_function<void()>(action));
+    env.clock().call_at(env.now() + milliseconds(1), action);
     // Twice: a delayed loop runs the first action and the end of a sleep in the same iteration.
     auto slept = co_await sleep_for(env, milliseconds(5));
     EXPECT(slept.ok());

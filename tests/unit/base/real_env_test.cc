@@ -63,7 +63,7 @@ TEST_CASE("work runs on threads and completes on the loop's thread") {
         if (std::this_thread::get_id() == loop_thread) ++on_loop;
         if (++told == kJobs) all.wake();
       };
-      env.pool().submit(std::move_only_function<void()>(work), std::move_only_function<void()>(done));
+      env.pool().submit(work, done);
     }
     co_await all.wait_uncancellable();
     EXPECT_EQ(on_loop, kJobs);
@@ -82,7 +82,7 @@ TEST_CASE("work starts in the order of submission") {
       auto done = [&all, i] {
         if (i == 999) all.wake();
       };
-      pool.submit(std::move_only_function<void()>(work), std::move_only_function<void()>(done));
+      pool.submit(work, done);
     }
     co_await all.wait_uncancellable();
     REQUIRE_EQ(order.size(), 1000);
@@ -102,7 +102,7 @@ TEST_CASE("jobs that wait for each other run concurrently") {
       auto done = [&all, &told] {
         if (++told == 4) all.wake();
       };
-      pool.submit(std::move_only_function<void()>(work), std::move_only_function<void()>(done));
+      pool.submit(work, done);
     }
     co_await all.wait_uncancellable();
     EXPECT_EQ(told, 4);

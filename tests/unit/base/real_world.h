@@ -22,7 +22,7 @@ inline void in_real_world(Task<void> (*body)(Env&)) {
   Runner runner(options);
   auto root = [](Env& env, Task<void> (*test)(Env&)) -> Task<int> {
     auto hangs = [] { CHECK_MSG(false, "the test hangs"); };
-    TimerId watchdog = env.clock().call_at(env.now() + kTestMax, std::move_only_function<void()>(hangs));
+    TimerId watchdog = env.clock().call_at(env.now() + kTestMax, hangs);
     co_await test(env);
     env.clock().cancel(watchdog);
     co_return 0;

@@ -180,7 +180,7 @@ TEST_CASE("a read waits for unreachable holders unless they are dead") {
     };
     set(&MemoryHolders::Node::dead, true);
     auto reconnect = [&set] { set(&MemoryHolders::Node::dead, false); };
-    coded.env.clock().call_at(coded.env.now() + seconds(3), std::move_only_function<void()>(reconnect));
+    coded.env.clock().call_at(coded.env.now() + seconds(3), reconnect);
     EXPECT(coded.read().ok());
     set(&MemoryHolders::Node::dead, true);
     EXPECT(coded.read().is(Code::unreachable));

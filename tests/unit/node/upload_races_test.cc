@@ -94,9 +94,7 @@ TEST_CASE("a receipt authenticated with a newer secret is accepted as soon as th
       receipt.durable = true;
       ahead.seal(receipt);
     }
-    if (ever)
-      rig.world.after(milliseconds(700),
-                      std::move_only_function<void()>([&rig, newer] { rig.seal_keys.push_back(newer); }));
+    if (ever) rig.world.after(milliseconds(700), [&rig, newer] { rig.seal_keys.push_back(newer); });
     std::vector<StoredCopies> copies(1, stored);
     auto added = rig.run([&](Env&) { return rig.service.copies().add_copies(opened->upload, copies, seconds(5)); });
     EXPECT_EQ(added.ok(), ever);

@@ -292,7 +292,7 @@ TEST_CASE("a slow disk is slow, a hanging one answers when it is released, a bro
   machine.drive().set_slowness(1);
 
   machine.drive().hang();
-  world.after(seconds(5), std::move_only_function<void()>([&machine] { machine.drive().release(); }));
+  world.after(seconds(5), [&machine] { machine.drive().release(); });
   start = world.now();
   REQUIRE(world.run(machine, put, "f", "x", true, true).ok());
   EXPECT(world.now() - start >= seconds(5));
@@ -305,7 +305,7 @@ TEST_CASE("calls begun on a slow disk complete soon after it is fast again") {
   World world(1);
   Machine& machine = world.add_machine();
   machine.drive().set_slowness(1e6);
-  world.after(milliseconds(10), std::move_only_function<void()>([&machine] { machine.drive().set_slowness(1); }));
+  world.after(milliseconds(10), [&machine] { machine.drive().set_slowness(1); });
   Duration start = world.now();
   REQUIRE(world.run(machine, put, "f", "x", true, true).ok());
   EXPECT(world.now() - start >= milliseconds(10));

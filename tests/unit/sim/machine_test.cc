@@ -214,7 +214,7 @@ TEST_CASE("a paused process does nothing, and receives everything late when it i
   world.run_for(milliseconds(350));
   EXPECT_EQ(ticks, 3);
   server.pause();
-  world.after(seconds(5), std::move_only_function<void()>([&server] { server.resume(); }));
+  world.after(seconds(5), [&server] { server.resume(); });
   Duration start = world.now();
   // The system accepts the connection and the data; the program answers when it runs again.
   auto answer = world.run(client, ask, server.address(kEchoPort), "late");
@@ -236,7 +236,7 @@ TEST_CASE("a resumed process that ends itself first does nothing else") {
         ++times;
         env.fail_stop("enough");
       };
-      env.clock().call_at(env.now() + milliseconds(i), std::move_only_function<void()>(ring));
+      env.clock().call_at(env.now() + milliseconds(i), ring);
     }
     co_return;
   };
@@ -271,7 +271,7 @@ TEST_CASE("clocks run at different rates, up to a factor of 1.25, and timers fol
   // A timer that was set before the change follows the new rate.
   machine.set_clock_rate(MachineClock::kExact);
   Duration start = world.now();
-  world.after(seconds(5), std::move_only_function<void()>([&machine] { machine.set_clock_rate(500'000); }));
+  world.after(seconds(5), [&machine] { machine.set_clock_rate(500'000); });
   REQUIRE(world.run(machine, nap, seconds(10)).ok());
   EXPECT_EQ(to_ms(world.now() - start), 15'000);
 }
@@ -283,8 +283,7 @@ TEST_CASE("jumps of the wall clock do not affect timers") {
   machine.jump_wall_clock(-std::chrono::hours(3));
   EXPECT(machine.env().clock().wall_now() == before - std::chrono::hours(3));
   Duration start = world.now();
-  world.after(milliseconds(10),
-              std::move_only_function<void()>([&machine] { machine.jump_wall_clock(std::chrono::hours(9)); }));
+  world.after(milliseconds(10), [&machine] { machine.jump_wall_clock(std::chrono::hours(9)); });
   REQUIRE(world.run(machine, nap, seconds(1)).ok());
   EXPECT_EQ(world.now() - start, seconds(1));
 }

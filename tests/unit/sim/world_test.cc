@@ -214,7 +214,7 @@ TEST_CASE("pool work starts in order, completes in any order, and never immediat
   for (int i = 0; i < 50; ++i) {
     auto work = [&started, i] { started.push_back(i); };
     auto done = [&ended, i] { ended.push_back(i); };
-    machine.env().pool().submit(std::move_only_function<void()>(work), std::move_only_function<void()>(done));
+    machine.env().pool().submit(work, done);
   }
   EXPECT(started.empty());
   world.run_for(seconds(1));
