@@ -18,6 +18,7 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
+      - uses: ./.github/actions/toolchain
       - run: scripts/release
       - name: Check that the tag names this version
         run: test -f "build/dist/vortex-${GITHUB_REF_NAME#v}-oci.tar"

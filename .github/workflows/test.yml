@@ -23,4 +23,5 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
+      - uses: ./.github/actions/toolchain
       - run: .ci/run
