@@ -4,6 +4,7 @@ const {once} = require('node:events');
 const fs = require('node:fs');
 const http = require('node:http');
 const https = require('node:https');
+const {default: OidcProvider} = require('oidc-provider');
 const {nodes} = require('./support.js');
 
 const {FOLDER, ISSUER} = process.env, CLIENT_SECRET = fs.readFileSync(`${FOLDER}/client.secret`, 'utf8');
@@ -44,7 +45,6 @@ class Provider {
 
   // By default, the claims are not in the ID token, but at the endpoint for user information.
   async restart(signer, settings) {
-    const {default: OidcProvider} = await import(require.resolve('oidc-provider'));
     const {key, kid, alg} = this.signer = signer;
     const provider = new OidcProvider(ISSUER, {
       clients: [{client_id: 'vortex', client_secret: CLIENT_SECRET, redirect_uris: [`${this.origin}/_/`],
