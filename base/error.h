@@ -98,7 +98,6 @@ Code code_from_number(std::uint16_t number);
 
 class [[nodiscard]] Error {
  public:
-  // Constructors instead of aggregate initialisation: g++ 12 miscompiles aggregates in co_await statements.
   Error(Code code);  // NOLINT(google-explicit-constructor)
   Error(Code code, std::string message);
   Error(Code code, Reason reason, std::string message);

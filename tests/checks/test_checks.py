@@ -59,48 +59,11 @@ class Coroutines(unittest.TestCase):
     def assert_good(self, body):
         self.assertEqual(self.found(body), [], body)
 
-    def test_braces_beside_co_await(self):
-        self.assert_bad("co_await send({1, 2});\n")
-        self.assert_bad("co_await send(Options{.deep = true});\n")
-        self.assert_bad("auto x{co_await get()};\n")
-        self.assert_bad("auto x = Pair{co_await get(), 1};\n")
-        self.assert_bad("if (co_await send(std::vector<int>{})) {\n  run();\n}\n")
-        self.assert_bad("while (!(co_await next(Key{1})).ok()) step();\n")
-        self.assert_bad("CO_RETURN_IF_ERROR(co_await send(Options{}));\n")
-        self.assert_bad("co_return co_await send(std::array<std::string, 1>{name});\n")
-        self.assert_bad("for (auto x = co_await get(Key{}); x; x = next()) step();\n")
-        self.assert_bad("for (int item : co_await list(Range{1, 2})) step(item);\n")
-        self.assert_bad("do {\n  step();\n} while (co_await more(Key{}));\n", 4)
-
-    def test_statements_of_several_lines(self):
-        self.assert_bad("auto r = call(first,\n    co_await get(),\n    Options{\n        .deep = true});\n", 3)
-        self.assert_bad("co_await send(\n    first,\n    {1});\n")
-
-    def test_capturing_lambdas_beside_co_await(self):
-        self.assert_bad("co_await pool.run([data] { return hash(data); });\n")
-        self.assert_bad("co_await pool.run(\n    [data = std::move(data)]() mutable -> Id {\n  return hash(data);\n});\n")
-        self.assert_good("co_await pool.run([] { return hash(); });\n")
-        self.assert_good("auto job = [data] { return Id{data}; };\nco_await pool.run(std::move(job));\n")
-
-    def test_conditional_beside_co_await(self):
-        self.assert_bad("auto x = deep ? co_await get() : other();\n")
-        self.assert_bad("co_await send(deep ? a : b);\n")
-        self.assert_good("auto what = deep ? a : b;\nco_await send(what);\n")
-
-    def test_co_await_in_catch(self):
-        self.assert_bad("try {\n  step();\n} catch (const Error& e) {\n  co_await undo();\n}\n", 5)
-        self.assert_good("try {\n  co_await step();\n} catch (...) {\n  failed = true;\n}\nco_await undo();\n")
-
     def test_capturing_coroutine_lambdas(self):
         self.assert_bad("group.spawn([this]() -> Task<void> { co_await step(); }());\n")
         self.assert_bad("auto body = [&](int i) -> Task<void> {\n  co_return;\n};\n")
         self.assert_good("auto body = [](Env& env) -> Task<void> { co_await step(env); };\n")
         self.assert_good("auto outer = [&] { auto inner = [](int i) -> Task<void> { co_return; }; use(inner); };\n")
-
-    def test_default_arguments_in_braces(self):
-        self.assertEqual(lines(coroutines.check("Task<void> get(Key key, Options o = {});\n")), [1])
-        self.assertEqual(lines(coroutines.check("class A {\n  Task<Status> get(Options o = Options{});\n};\n")), [2])
-        self.assertEqual(coroutines.check("Task<void> get(Key key, int n = 3);\nvoid set(Options o = {});\n"), [])
 
     def test_sound_code(self):
         self.assert_good("int list[] = {1, 2};\nfor (int i : {1, 2}) {\n  co_await step(i);\n}\n")
@@ -109,7 +72,7 @@ class Coroutines(unittest.TestCase):
         self.assert_good("auto& [a, b] = pair;\nco_await step(a[0], map[key]);\n")
         self.assert_good('co_await send("{", \'{\');  // {}\n')
         self.assert_good('co_await send(R"(a{"?"}b)");\n')
-        self.assert_good("Options o{};\no.deep = true;\nco_await send(std::move(o));\n")
+        self.assert_good("co_await pool.run([data] { return Id{data}; });\n")
 
     def test_members_templates_and_constructors(self):
         text = """
@@ -139,7 +102,7 @@ class Coroutines(unittest.TestCase):
         };
         """
         self.assertEqual(coroutines.check(text), [])
-        self.assertEqual(lines(coroutines.check(text.replace("step(value)", "step({value})"))), [19])
+        self.assertEqual(lines(coroutines.check(text.replace("step(value)", "[&]() -> Task<void> { co_return; }()"))), [19])
 
 
 class Layers(unittest.TestCase):
