@@ -15,6 +15,7 @@ import shutil
 import stat
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
@@ -230,6 +231,46 @@ def relaxed(cluster, other):
             subprocess.run([*git, place + "/relaxed/git", "commit", "-q", "--allow-empty", "-m", place], check=True)
         count = subprocess.check_output([*git, top + "/relaxed/git", "rev-list", "--count", "HEAD"])
         expect(int(count) == 8, f"{int(count)} of 8 commits are left")
+
+
+def copied_tree(cluster):
+    """The requests of the kernel for `cp -r`, with 20 files in each directory."""
+    files, source, copies = 400, cluster.file("source"), []
+    for number in range(files):
+        os.makedirs(f"{source}/{number // 20}", exist_ok=True)
+        write(f"{source}/{number // 20}/{number}", b"x")
+
+    def has_few_requests():
+        name = f"copy-{len(copies)}"
+        with mounted(cluster, name, "--consistency", "relaxed") as top:
+            subprocess.run(["cp", "-r", source, f"{top}/{name}"], check=True)
+            copies.append(reported(cluster, top, "bytes_written", lambda count: count == files)["operations"] / files)
+        print(f"cp -r: {copies[-1]:.1f} requests for each file")
+        return copies[-1] <= 9.4
+
+    until("cp -r takes too many requests", has_few_requests)
+
+
+def git_commit(cluster, top):
+    """The commits of the cluster, while the mount still has the leases from `git init`. A pause spoils an attempt."""
+    def commits_so_far():
+        metrics = "".join(cluster.run("metrics", node=node).decode() for node in (1, 2, 3))
+        return sum(map(float, re.findall(r"^vortex_raft_proposals_total (\S+)$", metrics, re.MULTILINE)))
+
+    def has_few_commits():
+        place = tempfile.mkdtemp(dir=top)
+        git = ["git", "-c", "user.name=a", "-c", "user.email=a@example.com", "-c", "maintenance.auto=false", "-C", place]
+        subprocess.run([*git, "init", "-q"], check=True)
+        write(place + "/file", b"text")
+        subprocess.run(["sync", top], check=True)
+        before = commits_so_far()
+        for words in ([*git, "add", "file"], [*git, "commit", "-qm", "first"], ["sync", top]):
+            subprocess.run(words, check=True)
+        commits = commits_so_far() - before
+        print(f"git add and commit: {commits:.0f} commits")
+        return commits <= 30
+
+    until("git takes too many commits", has_few_commits)
 
 
 def install(cluster, programs):
@@ -538,7 +579,8 @@ def main():
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
                                      (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster),
                                      (patched_pages, cluster, one, two), (beside_writer, cluster, one),
-                                     (kernel_requests, cluster), (relaxed, cluster, one), (many_names, cluster)):
+                                     (kernel_requests, cluster), (relaxed, cluster, one), (copied_tree, cluster),
+                                     (git_commit, cluster, one), (many_names, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:
