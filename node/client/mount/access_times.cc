@@ -14,14 +14,18 @@ constexpr Duration kAccessCheckPeriod = seconds(1), kAccessStopMax = seconds(5);
 
 void AccessTimes::note_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
-  if (inode.snapshot || file.handle.empty() || group_.cancelled()) return;
+  const MountedName* name = inode.names;
+  // A file that was read ahead, or created under a lease, has no handle.
+  const bool by_name = file.handle.empty();
+  if (inode.snapshot || group_.cancelled() || (by_name && (name == nullptr || name->directory->handle.empty()))) return;
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
   const FileStatus status = shown(inode, file.status());
   if (!is_access_due(now, status.accessed, status.modified, status.changed)) return;
   if (pending_.size() >= kPendingMax && !pending_.contains(inode.id)) return;
   Pending& pending = pending_[inode.id];
-  pending.handle = file.handle;
-  if (inode.names != nullptr) pending.directory = inode.names->directory->id;
+  pending.path = by_name ? name->directory->handle + '/' + name->name : file.handle;
+  pending.version = by_name ? std::optional(file.inode.version) : std::nullopt;
+  if (name != nullptr) pending.directory = name->directory->id;
   pending.read = inode.read = now;
   if (!std::exchange(waiting_, true)) group_.spawn(store_later());
 }
@@ -70,7 +74,10 @@ Task<Status> AccessTimes::store(Id file, std::set<Id>& refused) {
   const Pending pending = found->second;
   Status status;
   if (!refused.contains(pending.directory)) {
-    auto set = co_await client_.names().set(pending.handle, false, access_by_reading(pending.read), client_.timeout());
+    Change how = client_.names().change(client_.timeout());
+    how.only_if.version = pending.version;
+    op::SetAttributes operation{access_by_reading(pending.read), false};
+    auto set = co_await client_.files().apply_for_inode(pending.path, std::move(operation), std::move(how));
     if (set.is(Code::cancelled)) co_return Code::cancelled;
     if (set.is(Code::permission_denied)) refused.insert(pending.directory);
     // The cluster is in trouble: this one is given up, and the others wait.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -33,7 +34,8 @@ class AccessTimes {
 
  private:
   struct Pending {
-    std::string handle;
+    std::string path;
+    std::optional<std::uint64_t> version;  // tells the file from another one of its name, if the path is not a handle
     Id directory;
     FileTime read = 0;
   };

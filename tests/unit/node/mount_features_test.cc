@@ -47,6 +47,33 @@ Task<Status> store_access_times(Env& env, FakeKernel& kernel) {
   co_return Status();
 }
 
+Task<Status> store_times_of_files_read_ahead(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr int kFiles = 12;
+  // A new cluster stores no content beside an inode.
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(30)));
+  AttributeChange long_ago;
+  long_ago.accessed = 5;
+  for (int number = 0; number < kFiles; ++number) {
+    CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await stored_file(one, std::to_string(number), "text"));
+    CO_RETURN_IF_ERROR(co_await one.mount.set(file->inode(), long_ago, std::nullopt));
+  }
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(30)));
+  int without_handle = 0;
+  for (int number = 0; number < kFiles; ++number) {
+    CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await two.open(std::to_string(number)));
+    without_handle += (*file)->handle.empty();
+    two.mount.access_times().note_read(file->inode());
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(50)));
+  }
+  EXPECT(without_handle > 0);
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, AccessTimes::kStoreAfter + seconds(5)));
+  for (int number = 0; number < kFiles; ++number) {
+    CO_ASSIGN_OR_RETURN(Inode read, co_await one.client.names.stat("/" + std::to_string(number), false, seconds(5)));
+    EXPECT(read.attributes.accessed > 5);
+  }
+  co_return Status();
+}
+
 Task<Status> watch_open_file(Env& env, MountedCluster cluster) {
   MountOptions options;
   options.timeout = seconds(3);
@@ -207,6 +234,10 @@ Task<Status> mount_snapshot_as_root(Env& env, MountedCluster cluster) {
 
 TEST_CASE("a mount stores the first read after a change as the time of access, and changes nothing else") {
   MountRig().run(store_access_times);
+}
+
+TEST_CASE("a mount stores the time of access of files that it has read ahead") {
+  MountRig().run(store_times_of_files_read_ahead);
 }
 
 TEST_CASE("a mount drops the pages of an open file when it was changed, or when the cluster is unreachable") {
