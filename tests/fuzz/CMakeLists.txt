@@ -31,14 +31,15 @@ foreach(source ${sources})
 endforeach()
 
 # The gateway and the tools are not built for fuzzing.
-foreach(name aws_chunks cors encrypted_layout http_parser if_header object_checksum
-        object_metadata signature_v2 xml)
+foreach(name aws_chunks chunk_verifier cors encrypted_layout http_parser if_header object_checksum
+        object_metadata signature_v2 stitched_digests trusted_proxies xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(http_fuzz PRIVATE ${source})
 endforeach()
 foreach(name gateway/webhdfs/delegation_token gateway/webhdfs/parameters)
   target_sources(webhdfs_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/node/${name}.cc)
 endforeach()
+target_sources(http_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/node/model/access/policy_statement.cc)
 target_link_libraries(http_fuzz PRIVATE PkgConfig::PUGIXML)
 foreach(name node/options tools/vortex-node/disk_list tools/vortex-node/disk_setting)
   target_sources(machine_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/${name}.cc)
