@@ -2,8 +2,10 @@
 import * as grpc from "@grpc/grpc-js";
 import { loadSync, ServiceDefinition } from "@grpc/proto-loader";
 import { randomUUID } from "node:crypto";
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { checkServerIdentity } from "node:tls";
 
 import { errorOf, VortexError } from "./errors";
 import type { ProtoGrpcType } from "./generated/vortex";
@@ -35,6 +37,18 @@ const definition = loadSync(join(__dirname, "vortex.proto"), { longs: String, en
 const { Files } = (grpc.loadPackageDefinition(definition) as unknown as ProtoGrpcType).vortex.v1;
 export const methods = { ...definition["vortex.v1.Files"], ...definition["vortex.v1.Admin"] } as ServiceDefinition;
 
+function connect(address: string, { plaintext, rootCertificates }: ClientOptions): FilesClient {
+  if (plaintext) return new Files(address, grpc.credentials.createInsecure(), CHANNEL_OPTIONS);
+  const host = address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+  if (!isIP(host)) return new Files(address, grpc.credentials.createSsl(rootCertificates), CHANNEL_OPTIONS);
+  // grpc-js always sends a server name, and Node.js refuses an IP address as one. The certificate must still have it.
+  const credentials = grpc.credentials.createSsl(rootCertificates, null, null, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  });
+  const names = { "grpc.ssl_target_name_override": "address.invalid", "grpc.default_authority": address };
+  return new Files(address, credentials, { ...CHANNEL_OPTIONS, ...names });
+}
+
 export class Attempt {
   /** A complete change may have reached the node. */
   sent = false;
@@ -58,11 +72,11 @@ export class Nodes {
   readonly #all: { files: FilesClient; answered: number }[];
   #current = 0;
 
-  constructor({ addresses, key, plaintext, rootCertificates, timeoutMs = 30_000 }: ClientOptions) {
+  constructor(options: ClientOptions) {
+    const { addresses, key, timeoutMs = 30_000 } = options;
     if (addresses.length === 0 || !(timeoutMs > 0 && timeoutMs <= TIMEOUT_MAX_MS))
       throw new RangeError("a client needs an address, and a timeout of at most 2 minutes");
-    const credentials = plaintext ? grpc.credentials.createInsecure() : grpc.credentials.createSsl(rootCertificates);
-    this.#all = addresses.map((each) => ({ files: new Files(each, credentials, CHANNEL_OPTIONS), answered: -Infinity }));
+    this.#all = addresses.map((each) => ({ files: connect(each, options), answered: -Infinity }));
     this.#key = key.trim();
     this.timeoutMs = timeoutMs;
   }
