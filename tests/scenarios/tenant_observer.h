@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tests/scenarios/full_node.h"
+#include "tests/sim/world.h"
 
 namespace vnetfs::sim {
 
