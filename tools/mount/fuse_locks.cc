@@ -60,17 +60,17 @@ void change_lock(fuse_req_t request, OpenFiles::Use& use, AdvisoryLock lock, boo
   server.start(request, acquire(server, request, use, lock, ticket), std::move(interrupt));
 }
 void on_setlk(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock* lock, int sleep) {
-  change_lock(request, use_of(*info), range_of(*info, *lock), lock->l_type == F_UNLCK, sleep != 0);
+  change_lock(request, use_of(request, *info), range_of(*info, *lock), lock->l_type == F_UNLCK, sleep != 0);
 }
 void on_flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operation) {
   AdvisoryLock lock{.kind = node::LockKind::whole, .exclusive = (operation & LOCK_EX) != 0};
-  change_lock(request, use_of(*info), lock, (operation & LOCK_UN) != 0, (operation & LOCK_NB) == 0);
+  change_lock(request, use_of(request, *info), lock, (operation & LOCK_UN) != 0, (operation & LOCK_NB) == 0);
 }
 
 Task<void> test_lock(FuseServer& server, fuse_req_t request, node::MountedInode&, fuse_file_info info,
                      struct flock range) {
   const AdvisoryLock wanted = range_of(info, range);
-  auto found = co_await server.open_files().locks().test_lock(use_of(info), wanted);
+  auto found = co_await server.open_files().locks().test_lock(use_of(request, info), wanted);
   if (!found.ok()) co_return fail(request, found.error());
   struct flock out{};
   out.l_type = F_UNLCK;

@@ -1,4 +1,4 @@
-// The operations of FUSE that open files. The handle of an open file is its OpenFiles::Use.
+// The operations of FUSE that open files.
 #include <algorithm>
 #include <fstream>
 
@@ -39,14 +39,13 @@ Task<Result<OpenFiles::Descriptor>> open_file(FuseServer& server, fuse_req_t req
 void attach(FuseServer& server, fuse_req_t request, fuse_file_info& info, OpenFiles::Use& use) {
   note_opened(request, info, use);
   if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(use);
-  info.fh = reinterpret_cast<std::uint64_t>(&use);
 }
 
 Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
   auto opened = co_await open_file(server, request, inode, info);
   if (!opened.ok()) co_return fail(request, opened.error());
   attach(server, request, info, **opened);
-  if (fuse_reply_open(request, &info) == 0) (void)opened->release();  // deleted when the file is released
+  reply_opened(request, info, std::move(*opened));
 }
 
 // Whether Linux refuses O_CREAT for the files of others in directories such as /tmp.
@@ -119,11 +118,10 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   if (!created.ok()) co_return fail(request, created.error());
   attach(server, request, info, *created->descriptor);
   const fuse_entry_param entry = entry_of(server, created->entry);
-  if (fuse_reply_create(request, &entry, &info) == 0) {
-    (void)created->descriptor.release();  // deleted when the file is released
-  } else {
-    server.inodes().forget(entry.ino, 1);
-  }
+  info.fh = server.descriptors().add(std::move(created->descriptor));
+  if (fuse_reply_create(request, &entry, &info) == 0) co_return;
+  server.inodes().forget(entry.ino, 1);
+  server.descriptors().erase(info.fh);
 }
 
 }  // namespace

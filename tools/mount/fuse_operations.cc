@@ -273,24 +273,22 @@ Task<void> remove_xattr(FuseServer& server, fuse_req_t request, MountedInode& in
   return change_xattr(server, request, inode, std::move(change));
 }
 
-// Files. The handle of an open file is its OpenFiles::Use.
+// Files.
 
 Task<void> release(FuseServer& server, fuse_req_t request, OpenFiles::Descriptor descriptor) {
   reply_status(request, co_await server.open_files().locks().unlock_all(*descriptor));
 }
 void on_release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  OpenFiles::Descriptor descriptor(&use_of(*info));
-  if (descriptor->has_locks()) {
-    FuseServer& server = server_of(request);
-    return server.start(request, release(server, request, std::move(descriptor)));
-  }
+  FuseServer& server = server_of(request);
+  OpenFiles::Descriptor descriptor = server.descriptors().take<OpenFiles::Use>(info->fh);
+  if (descriptor->has_locks()) return server.start(request, release(server, request, std::move(descriptor)));
   descriptor.reset();
   fuse_reply_err(request, 0);
 }
 
 Task<void> read(FuseServer& server, fuse_req_t request, MountedInode&, std::size_t size, off_t offset,
                 fuse_file_info info) {
-  OpenFiles::Use& use = use_of(info);
+  OpenFiles::Use& use = use_of(request, info);
   note_read(server, use, info.flags);
   use->watch.uncached_from = UINT64_MAX;
   if (use.direct) {
@@ -308,7 +306,7 @@ Task<void> read(FuseServer& server, fuse_req_t request, MountedInode&, std::size
 }
 
 Task<void> sync(FuseServer& server, fuse_req_t request, MountedInode&, int, fuse_file_info info) {
-  reply_status(request, co_await server.open_files().sync(use_of(info)));
+  reply_status(request, co_await server.open_files().sync(use_of(request, info)));
 }
 Task<void> close(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t owner) {
   Status stored = co_await server.open_files().flush(use);
@@ -317,13 +315,14 @@ Task<void> close(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, st
 }
 void on_flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   FuseServer& server = server_of(request);
-  server.start_close(request, close(server, request, use_of(*info), info->lock_owner));
+  server.start_close(request, close(server, request, use_of(request, *info), info->lock_owner));
 }
 
 Task<void> seek(FuseServer& server, fuse_req_t request, MountedInode&, off_t offset, int whence, fuse_file_info info) {
-  const auto current = co_await server.open_files().status(use_of(info).inode());
+  const auto current = co_await server.open_files().status(use_of(request, info).inode());
   if (!current.ok()) co_return fail(request, current.error());
-  auto found = co_await server.open_files().find(use_of(info), static_cast<std::uint64_t>(offset), whence == SEEK_HOLE);
+  auto found =
+      co_await server.open_files().find(use_of(request, info), static_cast<std::uint64_t>(offset), whence == SEEK_HOLE);
   if (!found.ok()) co_return refuse(request, found.is(Code::not_found) ? ENXIO : errno_of(found.error()));
   fuse_reply_lseek(request, static_cast<off_t>(*found));
 }
@@ -336,10 +335,10 @@ Task<Status> prepare_change(FuseServer& server, fuse_req_t request, OpenFiles::U
 // If that is not supported, the kernel copies the bytes.
 Task<void> copy(FuseServer& server, fuse_req_t request, MountedInode&, off_t from_offset, fuse_file_info from,
                 fuse_ino_t, off_t to_offset, fuse_file_info to, std::size_t length, int) {
-  const Status dropped = co_await prepare_change(server, request, use_of(to));
+  const Status dropped = co_await prepare_change(server, request, use_of(request, to));
   if (!dropped.ok()) co_return fail(request, dropped.error());
-  auto copied = co_await server.open_files().copy(use_of(from), static_cast<std::uint64_t>(from_offset), use_of(to),
-                                                  static_cast<std::uint64_t>(to_offset), length);
+  auto copied = co_await server.open_files().copy(use_of(request, from), static_cast<std::uint64_t>(from_offset),
+                                                  use_of(request, to), static_cast<std::uint64_t>(to_offset), length);
   if (!copied.ok()) co_return fail(request, copied.error());
   fuse_reply_write(request, *copied);
 }
@@ -364,14 +363,12 @@ Task<void> allocate(FuseServer& server, fuse_req_t request, MountedInode&, int m
   if (too_large(request, offset, range.length)) co_return;
   if ((mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0)
     co_return refuse(request, EOPNOTSUPP);
-  Status changed = co_await prepare_change(server, request, use_of(info));
-  if (changed.ok()) changed = co_await change_range(server, use_of(info), mode, range);
+  Status changed = co_await prepare_change(server, request, use_of(request, info));
+  if (changed.ok()) changed = co_await change_range(server, use_of(request, info), mode, range);
   reply_status(request, changed);
 }
 
-// Directories. The handle of an open directory is its Listing. Positions 1 and 2 are behind "." and "..".
-
-Listing& listing_of(const fuse_file_info& info) { return *reinterpret_cast<Listing*>(info.fh); }
+// Directories. Positions 1 and 2 are behind "." and "..".
 
 Task<void> open_directory(FuseServer& server, fuse_req_t request, MountedInode& directory, fuse_file_info info) {
   // Of syncfs(), the mount learns only that a program opens the mount point for it.
@@ -379,19 +376,17 @@ Task<void> open_directory(FuseServer& server, fuse_req_t request, MountedInode& 
   Status stored;
   if (may_sync) stored = co_await server.files().entries().store_all();
   if (!stored.ok()) co_return fail(request, stored.error());
-  auto listing = std::make_unique<Listing>(server.open_listing(directory));
-  info.fh = reinterpret_cast<std::uint64_t>(listing.get());
-  if (fuse_reply_open(request, &info) == 0) (void)listing.release();  // deleted by on_releasedir()
+  reply_opened(request, info, std::make_unique<Listing>(server.open_listing(directory)));
 }
 void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  const std::unique_ptr<Listing> listing(&listing_of(*info));
-  server_of(request).closed_listings().add(std::move(*listing));
+  FuseServer& server = server_of(request);
+  server.closed_listings().add(std::move(*server.descriptors().take<Listing>(info->fh)));
   fuse_reply_err(request, 0);
 }
 
 Task<void> read_directory(FuseServer& server, fuse_req_t request, MountedInode&, std::size_t size_max, off_t offset,
                           fuse_file_info info) {
-  Listing& listing = listing_of(info);
+  Listing& listing = server.descriptors().at<Listing>(info.fh);
   offset = server.closed_listings().resume(listing, offset);
   node::DirectoryStream& stream = *listing.stream;
   DirectoryReply out(request, size_max);

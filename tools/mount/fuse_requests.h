@@ -56,9 +56,17 @@ inline bool too_large(fuse_req_t request, off_t offset, std::uint64_t length) {
   return true;
 }
 
-// The handle of an open file is its OpenFiles::Use.
-inline node::OpenFiles::Use& use_of(const fuse_file_info& info) {
-  return *reinterpret_cast<node::OpenFiles::Use*>(info.fh);
+inline node::FileUse& use_of(fuse_req_t request, const fuse_file_info& info) {
+  return server_of(request).descriptors().at<node::FileUse>(info.fh);
+}
+
+// Gives the kernel a number for a file or directory. An interrupted caller does not learn of it, and so never releases
+// it.
+template <class T>
+void reply_opened(fuse_req_t request, fuse_file_info info, std::unique_ptr<T> opened) {
+  DescriptorTable& descriptors = server_of(request).descriptors();
+  info.fh = descriptors.add(std::move(opened));
+  if (fuse_reply_open(request, &info) != 0) descriptors.erase(info.fh);
 }
 
 // Replies with the bytes, or with their number if the kernel has offered no space.

@@ -357,6 +357,7 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   co_await group_.stop();
   co_await own_calls_->stop();
   co_await interception_->stop();
+  descriptors_.clear();
   closed_listings_.clear();
   co_return received;
 }

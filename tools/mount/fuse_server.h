@@ -13,6 +13,7 @@
 #include "net/messages/mount_reports.h"
 #include "node/client/mount/mount.h"
 #include "tools/mount/connection_guard.h"
+#include "tools/mount/descriptor_table.h"
 #include "tools/mount/interception.h"
 #include "tools/mount/kernel_attributes.h"
 #include "tools/mount/kernel_inodes.h"
@@ -63,6 +64,7 @@ class FuseServer final : public node::KernelCache {
   KernelInodes& inodes() { return *inodes_; }
   // The kernel must have a reference to it.
   node::MountedInode& inode(fuse_ino_t number);
+  DescriptorTable& descriptors() { return descriptors_; }
   Listing open_listing(node::MountedInode& directory);
   ClosedListings& closed_listings() { return closed_listings_; }
   const FuseOptions& options() const { return options_; }
@@ -115,6 +117,7 @@ class FuseServer final : public node::KernelCache {
   std::optional<KernelAttributes> attributes_;
   std::optional<OwnCalls> own_calls_;
   std::optional<Interception> interception_;
+  DescriptorTable descriptors_;
   ClosedListings closed_listings_;
   std::function<void()> ready_;
   net::MountCounts counts_;

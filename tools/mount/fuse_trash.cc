@@ -82,20 +82,15 @@ void on_trash_rename(fuse_req_t request, fuse_ino_t parent, const char* name, fu
   server.start(request, restore_item(request, *directory, name, to_parent, to_name));
 }
 
-// The handle of an open directory is its list of items.
-using TrashItems = std::vector<TrashView::Item>;
-
 Task<void> open_view(fuse_req_t request, TrashView::Item directory, fuse_file_info info) {
   auto listed = co_await trash_of(request).list(std::move(directory));
   if (!listed.ok()) co_return fail(request, listed.error());
-  auto items = std::make_unique<TrashItems>(std::move(*listed));
-  info.fh = reinterpret_cast<std::uint64_t>(items.get()) | 1;
-  if (fuse_reply_open(request, &info) == 0) (void)items.release();  // deleted by on_trash_releasedir()
+  reply_opened(request, info, std::make_unique<TrashItems>(std::move(*listed)));
 }
 
-// Null for other directories. The lowest bit tells, since the kernel may forget an inode before it releases it.
-const TrashItems* items_of(const fuse_file_info& info) {
-  return (info.fh & 1) == 0 ? nullptr : reinterpret_cast<const TrashItems*>(info.fh - 1);
+// Null for other directories. The inode does not tell, since the kernel may forget it before it releases it.
+const TrashItems* items_of(fuse_req_t request, const fuse_file_info& info) {
+  return server_of(request).descriptors().find<TrashItems>(info.fh);
 }
 
 void on_trash_opendir(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
@@ -105,13 +100,13 @@ void on_trash_opendir(fuse_req_t request, fuse_ino_t number, fuse_file_info* inf
 }
 
 void on_trash_releasedir(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
-  if (items_of(*info) == nullptr) return ordinary.releasedir(request, number, info);
-  delete items_of(*info);
+  if (items_of(request, *info) == nullptr) return ordinary.releasedir(request, number, info);
+  server_of(request).descriptors().erase(info->fh);
   fuse_reply_err(request, 0);
 }
 
 void on_trash_readdir(fuse_req_t request, fuse_ino_t number, std::size_t size_max, off_t offset, fuse_file_info* info) {
-  const TrashItems* items = items_of(*info);
+  const TrashItems* items = items_of(request, *info);
   if (items == nullptr) return ordinary.readdir(request, number, size_max, offset, info);
   DirectoryReply out(request, size_max);
   for (auto at = static_cast<std::size_t>(offset); at < items->size(); ++at) {

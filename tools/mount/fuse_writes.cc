@@ -51,7 +51,7 @@ Task<void> write_slowly(FuseServer& server, fuse_req_t request, node::OpenFiles:
 void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* info) {
   if (too_large(request, offset, size)) return;
   FuseServer& server = server_of(request);
-  node::OpenFiles::Use& use = use_of(*info);
+  node::OpenFiles::Use& use = use_of(request, *info);
   const ByteView bytes = as_bytes(std::string_view(data, size));
   // After an asynchronous write with O_DIRECT, only the new time makes the kernel drop pages that were read meanwhile.
   const bool through_pages = (info->flags & O_DIRECT) == 0 || info->writepage != 0;

@@ -51,7 +51,8 @@ void on_ioctl(fuse_req_t request, fuse_ino_t number, unsigned command, void*, fu
   FuseServer& server = server_of(request);
   const fuse_ctx& program = *fuse_req_ctx(request);
   const auto call = part_of_request<Call>(ByteView(static_cast<const std::uint8_t*>(argument), size));
-  server.start(request, reply_to_call(server, request, {use_of(*info), number, program.pid, program.uid}, call));
+  server.start(request,
+               reply_to_call(server, request, {use_of(request, *info), number, program.pid, program.uid}, call));
 }
 
 }  // namespace
@@ -87,8 +88,8 @@ void Interception::before_request(ByteView request) {
   if (header.opcode == FUSE_COPY_FILE_RANGE)
     note_request(part_of_request<fuse_copy_file_range_in>(argument).nodeid_out);
   if (header.opcode == FUSE_RELEASE) {
-    const std::uint64_t handle = part_of_request<fuse_release_in>(argument).fh;
-    detach_if([handle](const Attachment& each) { return reinterpret_cast<std::uint64_t>(each.use) == handle; });
+    const auto* released = server_.descriptors().find<node::FileUse>(part_of_request<fuse_release_in>(argument).fh);
+    detach_if([released](const Attachment& each) { return each.use == released; });
   }
   node::MountedInode* directory = header.opcode == FUSE_LOOKUP ? server_.inodes().find(header.nodeid) : nullptr;
   if (directory == nullptr || argument.empty()) return;
