@@ -1,6 +1,7 @@
 // A database in a mount overwrites and appends pages, and syncs them, so that edit records are folded and write logs
 // compacted all the time. Meanwhile others read the file, copy it and take snapshots of it, and nodes fail. No page is
 // ever older than its last sync, copies and snapshots never change, and in the end nothing is left over.
+// The database also appends to a log, which begins as a small file, by writing its last page again and again.
 // A second reader mounts again and again with a disk cache, whose disk is damaged, fills up, hangs and loses power.
 #include "base/join_or_cancel.h"
 #include "node/client/transfer/disk_cache.h"
@@ -18,13 +19,21 @@ namespace {
 
 constexpr std::size_t kDatabasePage = 2 * kKiB, kDatabasePagesMin = 512, kDatabasePagesMax = 1024;
 constexpr Duration kDatabaseTimeout = seconds(30);
-const std::string kDatabasePath = "/db/table";
+const std::string kDatabasePath = "/db/table", kDatabaseLogPath = "/db/log";
 
 ByteVector page_of(std::size_t page, std::uint64_t transaction) {
   ByteVector bytes;
   Encoder encoder(bytes);
   for (std::uint64_t word = transaction; bytes.size() < kDatabasePage; word = word * 0x9e3779b97f4a7c15 + page + 1)
     encoder(word);
+  return bytes;
+}
+
+// Whole pages of a log, from the one with offset `from` on. They have zeros behind its end.
+ByteVector log_pages(std::size_t from, std::size_t end) {
+  ByteVector bytes;
+  for (std::size_t at = from - from % kDatabasePage; at < end || at % kDatabasePage != 0; ++at)
+    bytes.push_back(static_cast<std::uint8_t>(at < end ? 1 + at % 251 : 0));
   return bytes;
 }
 
@@ -47,6 +56,11 @@ struct Database {
     }
     ++reads;
   }
+  void check_log(const ByteVector& content, std::size_t synced_before) {
+    const auto end = static_cast<std::size_t>(std::ranges::find(content, 0) - content.begin());
+    if (end < synced_before || content != log_pages(0, end))
+      world.violation(FailureKind::safety, "the log is wrong at or behind byte " + std::to_string(end));
+  }
   // Only an outage may make a read fail.
   void check(const std::string& what, const Error& error) {
     if (error.is(Code::damaged) || error.is(Code::internal) || error.is(Code::too_large) || !disturbed)
@@ -55,6 +69,7 @@ struct Database {
 
   World& world;
   State synced, written;
+  std::size_t log_synced = 0;
   std::map<std::string, ByteVector> frozen;  // copies and files in snapshots, by path
   std::uint64_t transactions = 0, reads = 0, cache_hits = 0, cache_failures = 0;
   std::size_t running = 0;
@@ -80,15 +95,36 @@ Task<Result<node::AccessKeyText>> create_database(Env& env, ClusterPlan plan, no
   node::MemorySource source(content);
   const node::StoreOptions options;
   CO_RETURN_IF_ERROR(co_await client.storer.store(kDatabasePath, source, options));
+  node::MemorySource nothing((ByteView()));
+  CO_RETURN_IF_ERROR(co_await client.storer.store(kDatabaseLogPath, nothing, options));
   auto limited = co_await make_key(client, "r:/db");
   co_await client.session.stop();
   co_return limited;
 }
 
-Task<Result<SimulatedMount::Descriptor>> open_database(SimulatedMount& mount) {
+Task<Result<SimulatedMount::Descriptor>> open_database(SimulatedMount& mount, std::string name) {
   CO_RETURN_IF_ERROR(co_await mount.start());
-  CO_ASSIGN_OR_RETURN(const node::Mount::Entry entry, co_await mount.names().look_up(mount.names().root(), "table"));
+  CO_ASSIGN_OR_RETURN(const node::Mount::Entry entry, co_await mount.names().look_up(mount.names().root(), name));
   co_return co_await mount.open(*entry.inode);
+}
+
+Task<Status> write_pages(Env& env, SimulatedMount& mount, SimulatedMount::File& file, Database& db, std::size_t page,
+                         ByteVector bytes) {
+  while (true) {
+    const Status written = co_await mount.write(file, {.offset = page * kDatabasePage}, bytes);
+    if (written.ok()) co_return written;
+    db.check("a write", written.error());
+    CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 400));
+  }
+}
+
+Task<Status> sync_database(Env& env, SimulatedMount& mount, SimulatedMount::File& file, Database& db) {
+  while (true) {
+    const Status synced = co_await mount.files().sync(file);
+    if (synced.ok()) co_return synced;
+    db.check("a sync", synced.error());
+    CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 400));
+  }
 }
 
 // Most are small. Some are checkpoints, which fill several edit records or exceed what these take.
@@ -100,20 +136,19 @@ Task<Status> run_transaction(Env& env, SimulatedMount& mount, SimulatedMount::Fi
     if (appends) db.written.push_back(0);
     const std::size_t page = appends ? db.written.size() - 1 : env.random().below(db.written.size());
     db.written[page] = number;
-    const node::OpenFiles::WritePosition place{.offset = page * kDatabasePage};
-    for (Status written = Code::busy; !written.ok();) {
-      written = co_await mount.write(file, place, page_of(page, number));
-      if (!written.ok()) db.check("a write", written.error());
-      if (!written.ok()) CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 400));
-    }
+    CO_RETURN_IF_ERROR(co_await write_pages(env, mount, file, db, page, page_of(page, number)));
   }
-  for (Status synced = Code::busy; !synced.ok();) {
-    synced = co_await mount.files().sync(file);
-    if (!synced.ok()) db.check("a sync", synced.error());
-    if (!synced.ok()) CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 400));
-  }
+  CO_RETURN_IF_ERROR(co_await sync_database(env, mount, file, db));
   db.synced = db.written;
   co_return co_await sleep_up_to(env, 120);
+}
+
+Task<Status> append_to_log(Env& env, SimulatedMount& mount, SimulatedMount::File& file, Database& db) {
+  const std::size_t from = db.log_synced, end = from + env.random().below(env.random().chance(0.02) ? 20'000 : 300);
+  CO_RETURN_IF_ERROR(co_await write_pages(env, mount, file, db, from / kDatabasePage, log_pages(from, end + 1)));
+  CO_RETURN_IF_ERROR(co_await sync_database(env, mount, file, db));
+  db.log_synced = end + 1;
+  co_return co_await sleep_up_to(env, 200);
 }
 
 Task<Status> read_through_mount(Env& env, SimulatedMount& mount, SimulatedMount::File& file, Database& db) {
@@ -126,13 +161,14 @@ Task<Status> read_through_mount(Env& env, SimulatedMount& mount, SimulatedMount:
 
 using DatabaseStep = Task<Status> (*)(Env&, SimulatedMount&, SimulatedMount::File&, Database&);
 
-Task<void> use_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Database* db, DatabaseStep step) {
+Task<void> use_database(Env& env, ClusterPlan plan, node::AccessKeyText key, Database* db, std::string name,
+                        DatabaseStep step) {
   ++db->running;
   node::MountOptions options;
   options.path = "/db";
   SimulatedMount mount(env, plan, key, std::move(options));
   {
-    const auto file = co_await open_database(mount);
+    const auto file = co_await open_database(mount, std::move(name));
     if (!file.ok()) db->check("opening the file", file.error());
     for (Status alive; file.ok() && alive.ok() && !db->stopping;) alive = co_await step(env, mount, **file, *db);
   }
@@ -148,7 +184,7 @@ Task<Status> read_in_new_mount(Env& env, ClusterPlan plan, node::AccessKeyText k
   options.files.disk_cache = &cache;
   SimulatedMount mount(env, plan, key, std::move(options));
   {
-    const auto file = co_await open_database(mount);
+    const auto file = co_await open_database(mount, "table");
     if (!file.ok()) db.check("opening the file", file.error());
     if (file.ok()) (void)(co_await read_through_mount(env, mount, **file, db)).ok();
   }
@@ -223,6 +259,10 @@ Task<void> back_up_database(Env& env, ClusterPlan plan, node::AccessKeyText key,
       // The chunks of a replaced version are kept for a limited time.
       if (!content.ok() && (freezes || !content.is(Code::not_found))) db->check(*path, content.error());
     }
+    const std::size_t logged = db->log_synced;
+    const auto log = co_await fetch_database(client, kDatabaseLogPath);
+    if (log.ok()) db->check_log(*log, logged);
+    if (!log.ok() && !log.is(Code::not_found)) db->check("the log", log.error());
     alive = co_await sleep_up_to(env, 4000);
   }
   co_await client.session.stop();
@@ -234,6 +274,8 @@ Task<Status> audit_database(Env& env, ClusterPlan plan, node::AccessKeyText key,
   CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(60)));
   CO_ASSIGN_OR_RETURN(const ByteVector last, co_await fetch_database(client, kDatabasePath));
   db->check("the file in the end", last, db->synced);
+  CO_ASSIGN_OR_RETURN(const ByteVector log, co_await fetch_database(client, kDatabaseLogPath));
+  db->check_log(log, db->log_synced);
   for (const auto& copy : db->frozen) {
     CO_ASSIGN_OR_RETURN(const ByteVector content, co_await fetch_database(client, copy.first));
     if (content != copy.second) db->world.violation(FailureKind::safety, copy.first + " has changed");
@@ -258,8 +300,9 @@ void database_files(Run& run) {
   if (!run.expect(limited.ok(), FailureKind::liveness, limited.ok() ? "" : limited.error().to_string())) return;
   Dice dice = world.dice("database");
   const node::AccessKeyText reader = dice.one_in(2) ? *limited : key;
-  world.add_machine("database").start(program(use_database, plan, key, &db, &run_transaction));
-  world.add_machine("reader").start(program(use_database, plan, reader, &db, &read_through_mount));
+  world.add_machine("database").start(program(use_database, plan, key, &db, "table", &run_transaction));
+  world.add_machine("log").start(program(use_database, plan, key, &db, "log", &append_to_log));
+  world.add_machine("reader").start(program(use_database, plan, reader, &db, "table", &read_through_mount));
   world.add_machine("backup").start(program(back_up_database, plan, key, &db, dice.one_in(2)));
   Machine& cached = world.add_machine("cached");
   cached.start(program(read_with_caches, plan, std::vector{key, *limited}, &db));
@@ -281,6 +324,7 @@ void database_files(Run& run) {
   world.run_until([&] { return db.running == 0 && !cached.running(); }, seconds(300));
   if (!run.expect(db.running == 0 && !cached.running(), FailureKind::liveness, "a client does not end")) return;
   run.measure("transactions", db.transactions);
+  run.measure("bytes logged", db.log_synced);
   run.measure("reads", db.reads);
   run.measure("cache hits", db.cache_hits);
   run.measure("cache failures", db.cache_failures);

@@ -11,6 +11,7 @@
 #include "base/event.h"
 #include "base/semaphore.h"
 #include "node/client/mount/file_status.h"
+#include "node/client/mount/stored_tail.h"
 #include "node/client/mount/write_back_state.h"
 #include "node/client/mount/write_buffer.h"
 #include "node/model/protocol/change.h"
@@ -134,6 +135,10 @@ struct OpenFile {
   WriteBuffer sending;
   std::vector<Permit> sending_reservation;  // the memory for them
   bool sending_appends = false;             // they only continue the stored content, by O_APPEND
+
+  // What earlier batches tell about the cheapest way to store the next one.
+  StoredTail tail;
+  std::size_t resent = 0;  // unchanged bytes that were stored again, since a small file is replaced as a whole
 
   // Later changes.
   WriteBuffer fresh;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "node/client/mount/file_edits.h"
 #include "node/client/mount/open_files.h"
 #include "node/client/mount/write_buffer.h"
 #include "node/client/transfer/storer.h"
@@ -29,6 +30,9 @@ constexpr std::size_t kBufferedForLinkMin = 1 * kMiB;
 // The first batch measures the link, which usually widens the buffer. So a small next batch gets some time to grow.
 constexpr std::size_t kGrownBatchBytes = 8 * kMiB;
 constexpr Duration kBatchGrowsFor = seconds(2), kBufferCheckedEvery = milliseconds(50);
+// When replacing a small file has stored so many unchanged bytes, it moves into a chunk, which costs about as much.
+// Later changes are then stored by themselves. A few bytes do not count, since a node writes its log in whole pages.
+constexpr std::size_t kResentMax = 256 * kKiB, kResentFree = 2 * kKiB;
 
 std::size_t buffered_max(const net::LinkMeter& link) {
   return link.window(net::Direction::send, kBufferedLinkTime, kBufferedForLinkMin, SIZE_MAX);
@@ -52,60 +56,14 @@ bool begin_at(const WriteBuffer& changes, std::uint64_t offset) {
   return changes.pieces().begin()->first == offset && changes.end() - offset == changes.bytes();
 }
 
-using PieceAt = WriteBuffer::Pieces::const_iterator;
-
-// The bytes of consecutive pieces.
-Buffer join(PieceAt from, PieceAt to) {
-  std::size_t size = 0;
-  for (PieceAt piece = from; piece != to; ++piece) size += piece->second.bytes.size();
-  Buffer joined = Buffer::allocate(size);
-  auto end = joined.writable().begin();
-  for (PieceAt piece = from; piece != to; ++piece) end = std::ranges::copy(piece->second.bytes, end).out;
-  return joined;
+// Of a small file, if it is replaced as a whole.
+std::size_t resent_with_batch(const OpenFile& file) {
+  const std::uint64_t unchanged = file.sending.size_after(file.inode.size) - file.sending.bytes();
+  return unchanged > kResentFree ? unchanged : 0;
 }
 
-PieceAt end_of_run(PieceAt from, PieceAt last) {
-  std::uint64_t end = from->first;
-  PieceAt piece = from;
-  for (; piece != last && piece->first == end && piece->second.hole == 0; ++piece) end += piece->second.length();
-  return piece;
-}
-
-// Usually a single change. Several, in this order, if there are more pieces than one change may have.
-std::vector<FileEdit> edits_of(const WriteBuffer& changes) {
-  std::vector<FileEdit> edits(1);
-  if (changes.cut()) {
-    // What was cut off reads as zeros if the file was extended again.
-    edits.front().size = changes.end();
-    if (*changes.cut() < changes.end()) edits.front().holes.push_back({*changes.cut(), changes.end() - *changes.cut()});
-  } else {
-    edits.front().size_min = changes.end();
-  }
-  const PieceAt last = changes.pieces().end();
-  for (PieceAt piece = changes.pieces().begin(); piece != last;) {
-    if (edits.back().ranges.size() + edits.back().holes.size() >= kEditRangesMax) edits.emplace_back();
-    if (piece->second.hole > 0) {
-      edits.back().holes.push_back({.offset = piece->first, .length = piece->second.hole});
-      ++piece;
-      continue;
-    }
-    const PieceAt end = end_of_run(piece, last);
-    edits.back().ranges.push_back({.offset = piece->first, .bytes = join(piece, end)});
-    piece = end;
-  }
-  return edits;
-}
-
-// True if the changes are nothing but consecutive bytes.
-bool is_one_range(const WriteBuffer& changes) {
-  const WriteBuffer::Pieces& pieces = changes.pieces();
-  if (changes.cut() || pieces.empty() || end_of_run(pieces.begin(), pieces.end()) != pieces.end()) return false;
-  return pieces.begin()->first + changes.bytes() == changes.end();
-}
-
-// The changes as one piece that is appended. They must be consecutive writes.
-FileEdit append_of(const WriteBuffer& changes) {
-  return {.ranges = {{.bytes = join(changes.pieces().begin(), changes.pieces().end())}}, .append = true};
+bool moves_into_chunks(const OpenFile& file) {
+  return !file.inode.manifest && file.resent >= kResentMax && file.sending.bytes() > 0;
 }
 
 StoreOptions options_for_batch(MountClient& client, const OpenFile& file) {
@@ -320,7 +278,7 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   OpenFile& file = *inode.file;
   const std::uint64_t size = file.sending.size_after(file.inode.size);
   const bool known = !file.inode.manifest && (file.content || file.inode.size == 0);
-  if (!known || size > kInlineMax) co_return std::nullopt;
+  if (!known || size > kInlineMax || moves_into_chunks(file)) co_return std::nullopt;
   // It became an object with SSE-C while it was open. The node refuses to edit that, but would replace it.
   if (size > 0 && needs_customer_key(file.inode)) co_return std::nullopt;
   ByteVector bytes = file.content.value_or(ByteVector());
@@ -335,7 +293,37 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   const bool complete = stored.ok() && !options.change.is_retry && file.attribute_changes == attributes;
   if (complete && file.attributes) end_attributes(file);
   if (stored.is(Code::too_large)) co_return std::nullopt;
-  if (stored.ok()) file.content = std::move(bytes);
+  if (!stored.ok()) co_return stored;
+  file.content = std::move(bytes);
+  file.resent += env_.buggify("mount: move a small file into chunks") ? kResentMax : resent_with_batch(file);
+  co_return stored;
+}
+
+Task<Result<Inode>> WriteBack::send_edits(OpenFile& file, std::string path, StoreOptions options,
+                                          std::optional<chunker::Etag> base) {
+  std::vector<FileEdit> edits =
+      !base && file.sending_appends ? std::vector{append_of(file.sending)} : edits_of(file.sending);
+  StoredTail tail(edits.back());
+  if (base) file.tail.trim(*base, edits.front());
+  edits.front().in_chunks = moves_into_chunks(file) && !edits.front().ranges.empty();
+  Storer storer(env_, client_.files(), holders_);
+  Inode stored;
+  for (FileEdit& edit : edits) {
+    options.change.timeout = client_.timeout() + time_to_write(edit);
+    options.change.lease = FileLeases::for_request(file, !file.attributes && &edit == &edits.back());
+    auto edited = co_await storer.apply(path, edit, options);
+    // The metadata may still take the change.
+    if (std::exchange(edit.in_chunks, false) && (edited.is(Code::no_space) || edited.is(Code::too_few_nodes)))
+      edited = co_await storer.apply(path, edit, options);
+    CO_ASSIGN_OR_RETURN(stored, std::move(edited));
+    if (base) options.change.only_if.etag = stored.etag;
+    options.change.only_if.version.reset();
+    options.change.operation.reset();
+  }
+  // The response to a repeated request may be that of an attempt which has appended the bytes elsewhere.
+  if (!options.change.is_retry) tail.committed(stored.etag);
+  file.tail = std::move(tail);
+  file.resent = 0;
   co_return stored;
 }
 
@@ -356,6 +344,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::un
   }
   const Instant asked = env_.now();
   const std::uint64_t state = file.states;
+  const std::optional<chunker::Etag> base = conflict ? std::nullopt : std::optional(file.inode.etag);
   std::optional<Result<Inode>> stored;
   if (!conflict) stored = co_await send_small(inode, path, options);
   const bool small = stored.has_value();
@@ -366,28 +355,16 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::un
     stored = co_await early->commit(path, options);
   }
   early.reset();
-  Storer storer(env_, client_.files(), holders_);
   // A first attempt only: this checks the conditions before it finds out that the change was executed.
   if (!stored && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
       is_one_range(file.sending)) {
     WrittenRange bytes(env_.loop(), file.sending);
     bytes.finish(file.sending);
     options.change.lease = FileLeases::for_request(file, !file.attributes);
+    Storer storer(env_, client_.files(), holders_);
     stored = co_await storer.write(path, bytes.offset(), bytes, options);
-  } else if (!stored) {
-    std::vector<FileEdit> edits =
-        conflict && file.sending_appends ? std::vector{append_of(file.sending)} : edits_of(file.sending);
-    for (FileEdit& edit : edits) {
-      options.change.timeout = client_.timeout() + time_to_write(edit);
-      options.change.lease = FileLeases::for_request(file, !file.attributes && &edit == &edits.back());
-      auto edited = co_await storer.apply(path, std::move(edit), options);
-      if (!edited.ok()) co_return edited.error();
-      if (!conflict) options.change.only_if.etag = edited->etag;
-      options.change.only_if.version.reset();
-      options.change.operation.reset();
-      stored.emplace(std::move(edited));
-    }
   }
+  if (!stored) stored = co_await send_edits(file, path, options, base);
   if (!stored->ok()) co_return stored->error();
   Inode& now = **stored;
   // The response to a repeated request may be that of an attempt with a conflict.

@@ -65,6 +65,9 @@ class WriteBack : OpenFilesPart {
   // `conflict`: other clients have changed the file since its state was read.
   Task<Status> send_content(MountedInode& inode, bool conflict, std::unique_ptr<EarlyUpload> early);
   Task<std::optional<Result<Inode>>> send_small(MountedInode& inode, std::string path, StoreOptions options);
+  // `base`: the ETag of the content that the conditions in the options require; none after a conflict.
+  Task<Result<Inode>> send_edits(OpenFile& file, std::string path, StoreOptions options,
+                                 std::optional<chunker::Etag> base);
   Task<Status> send_attributes(MountedInode& inode);
   static void end_attributes(OpenFile& file);
 

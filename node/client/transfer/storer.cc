@@ -151,7 +151,7 @@ Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions 
     request.ranges.push_back({edit.append ? 0 : range.offset, range.bytes.size()});
     total += range.bytes.size();
   }
-  if (total <= kDirectBytesMax && options.replicas == 0) {
+  if (total <= kDirectBytesMax && options.replicas == 0 && !edit.in_chunks) {
     for (const FileEdit::Range& range : edit.ranges) {
       const ByteView bytes = range.bytes.view();
       request.bytes.insert(request.bytes.end(), bytes.begin(), bytes.end());

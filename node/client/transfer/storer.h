@@ -64,8 +64,9 @@ struct FileEdit {
   std::uint64_t size_min = 0;         // extend to at least this size, as posix_fallocate() does
   std::vector<FileRange> holes;       // punched; what lies beyond the end of the file is ignored
   std::vector<Range> ranges;          // by offset, without overlaps
-  bool append = false;  // the single range is written at the end of the file, wherever that is when it is committed
-  bool create = false;  // create a missing file, with the attributes of the options
+  bool append = false;     // the single range is written at the end of the file, wherever that is when it is committed
+  bool create = false;     // create a missing file, with the attributes of the options
+  bool in_chunks = false;  // store the file in chunks from now on, however small it is; needs a range
 };
 
 class UploadRun;

@@ -12,6 +12,7 @@ constexpr std::size_t kTablePage = 4 * kKiB, kTableSize = 20 * kMiB;
 constexpr std::size_t kTablePages = kTableSize / kTablePage;
 
 std::uint64_t bytes_received(Env& env) { return env.metrics().counter("vortex_net_received_bytes_total", "").value(); }
+std::uint64_t bytes_sent(Env& env) { return env.metrics().counter("vortex_net_sent_bytes_total", "").value(); }
 std::uint64_t calls_made(Env& env) { return env.metrics().counter("vortex_net_calls_total", "").value(); }
 
 std::string random_text(Env& env, std::size_t size) {
@@ -24,13 +25,13 @@ std::string random_text(Env& env, std::size_t size) {
 struct MountedTable {
   MountedTable(Env& environment, FakeKernel& mounted) : env(environment), kernel(mounted) {}
 
-  // In chunks of the usual size. Afterwards the file is open, and pinned.
-  Task<Status> create(bool compressible) {
+  // With the usual policy. Afterwards the file is open, and pinned.
+  Task<Status> create(bool compressible, std::size_t size = kTableSize) {
     AttributeChange usual;
     usual.policy.emplace();
     CO_RETURN_IF_ERROR(co_await kernel.client.names.set("/", true, usual, seconds(30)));
-    model = random_text(env, kTableSize);
-    for (std::size_t at = 0; compressible && at < kTableSize; at += 256) model.replace(at, 192, 192, ' ');
+    model = random_text(env, size);
+    for (std::size_t at = 0; compressible && at < size; at += 256) model.replace(at, 192, 192, ' ');
     CO_ASSIGN_OR_RETURN(file, co_await kernel.create("table"));
     CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, model));
     CO_RETURN_IF_ERROR(co_await kernel.store(*file));
@@ -213,6 +214,85 @@ Task<Status> sync_pages(Env& env, MountedCluster cluster) {
   EXPECT_LE((after[2] - before[2]) / 3, kSyncs * (kTablePage + 4 * kKiB) + folds * 48 * kKiB);
   table.file.reset();
   co_return co_await kernel.stop();
+}
+
+// Writes the page with the end of a log again for each record, as PostgreSQL does.
+Task<Status> sync_log_records(Env& env, MountedCluster cluster) {
+  constexpr std::size_t kSyncs = 200, kRecord = 300, kPage = 8 * kKiB;
+  FakeKernel kernel(env, cluster);
+  CO_RETURN_IF_ERROR(co_await kernel.start());
+  MountedTable log(env, kernel);
+  CO_RETURN_IF_ERROR(co_await log.create(false));
+  const std::uint64_t before = bytes_sent(env);
+  for (std::size_t at = 0; at < kSyncs * kRecord; at += kRecord) {
+    log.model.replace(at, kRecord, random_text(env, kRecord));
+    const std::size_t from = at / kPage * kPage, end = (at + kRecord + kPage - 1) / kPage * kPage;
+    CO_RETURN_IF_ERROR(co_await kernel.write(*log.file, from, log.model.substr(from, end - from)));
+    CO_RETURN_IF_ERROR(co_await kernel.store(*log.file));
+  }
+  // The records, each page once, and the requests.
+  EXPECT_LE(bytes_sent(env) - before, kSyncs * (2 * kRecord + 600));
+  log.file.reset();
+  CO_ASSIGN_OR_RETURN(log.file, co_await kernel.open("table"));
+  CO_RETURN_IF_ERROR(co_await log.check(0, kMiB));
+  log.file.reset();
+  co_return co_await kernel.stop();
+}
+
+// The bytes are those of the mount's previous write, but the file does not have them any more.
+Task<Status> write_page_again(Env& env, FakeKernel& one, FakeKernel& two) {
+  MountedTable table(env, one);
+  CO_RETURN_IF_ERROR(co_await table.create(false));
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor there, co_await two.open("table"));
+  for (const bool truncates : {false, true}) {
+    CO_RETURN_IF_ERROR(co_await table.commit(100));
+    if (truncates) {
+      CO_RETURN_IF_ERROR(co_await one.mount.set(table.file->inode(), {}, 100 * kTablePage + 5));
+    } else {
+      CO_RETURN_IF_ERROR(co_await two.write(*there, 100 * kTablePage + 5, "other"));
+      CO_RETURN_IF_ERROR(co_await two.store(*there));
+    }
+    const std::string page = table.model.substr(100 * kTablePage, kTablePage);
+    CO_RETURN_IF_ERROR(co_await one.write(*table.file, 100 * kTablePage, page));
+    CO_RETURN_IF_ERROR(co_await one.store(*table.file));
+    CO_RETURN_IF_ERROR(co_await table.check(two, *there, 100 * kTablePage, kTablePage));
+  }
+  co_return Status();
+}
+
+Task<Status> sync_small_file(Env& env, MountedCluster cluster) {
+  constexpr std::size_t kSyncs = 100, kPages = 12;
+  FakeKernel kernel(env, cluster);
+  CO_RETURN_IF_ERROR(co_await kernel.start());
+  MountedTable table(env, kernel);
+  CO_RETURN_IF_ERROR(co_await table.create(false, kPages * kTablePage));
+  CO_RETURN_IF_ERROR(co_await table.commit(0));
+  CO_RETURN_IF_ERROR(co_await table.commit(1));
+  EXPECT(!(*table.file)->inode.manifest);
+  while (table.commits < 10) CO_RETURN_IF_ERROR(co_await table.commit(table.commits));
+  const std::uint64_t before = counted_by_nodes(*cluster.world, "vortex_wal_written_bytes_total");
+  for (std::size_t i = 0; i < kSyncs; ++i) CO_RETURN_IF_ERROR(co_await table.commit(i % kPages));
+  const std::uint64_t logged = counted_by_nodes(*cluster.world, "vortex_wal_written_bytes_total") - before;
+  EXPECT_LE(logged / 3, (kSyncs + 2) * (kTablePage + 4 * kKiB));
+  CO_RETURN_IF_ERROR(co_await table.check(0, kMiB));
+  table.file.reset();
+  co_return co_await kernel.stop();
+}
+
+Task<Status> sync_without_chunks(Env& env, FakeKernel& kernel) {
+  MountedTable table(env, kernel);
+  CO_RETURN_IF_ERROR(co_await table.create(false, 8 * kTablePage));
+  StoreOptions in_chunks;
+  in_chunks.replicas = 3;
+  for (std::size_t size = kMiB, number = 0; size >= kKiB; ++number) {
+    const std::string filler = random_text(env, size);
+    MemorySource source(as_bytes(filler));
+    const auto stored = co_await kernel.client.storer.store("/" + std::to_string(number), source, in_chunks);
+    if (!stored.ok()) size /= 2;
+  }
+  while (table.commits < 30) CO_RETURN_IF_ERROR(co_await table.commit(table.commits % 8));
+  EXPECT(!(*table.file)->inode.manifest);
+  co_return co_await table.check(0, kMiB);
 }
 
 // The client has no lease, and commits as fast as it can.
@@ -399,6 +479,24 @@ TEST_CASE("a mount drops only the pages that another one has patched") { MountRi
 
 TEST_CASE("a sync costs a mount one request and one commit, which has little more than the new bytes") {
   MountRig().run(sync_pages);
+}
+
+TEST_CASE("a mount sends only the new bytes of a page that is synced again and again") {
+  MountRig().run(sync_log_records);
+}
+
+TEST_CASE("a mount sends all of a page that has changed since it has written the same bytes") {
+  MountRig().run(write_page_again);
+}
+
+TEST_CASE("a small file that is synced again and again is not stored as a whole each time") {
+  MountRig().run(sync_small_file);
+}
+
+TEST_CASE("a small file can be synced again and again while there is no room for chunks") {
+  sim::ClusterPlan plan;
+  plan.capacity = 16 * kMiB;
+  MountRig(1, plan).run(sync_without_chunks);
 }
 
 TEST_CASE("a file that is edited all the time can be copied, and kept as a version") {
