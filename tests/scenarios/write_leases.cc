@@ -305,6 +305,11 @@ void write_leases(Run& run) {
   run.expect(history.buffered >= 20 && history.reads.size() >= 20, FailureKind::liveness, "too few leases were used");
   world.run_for(seconds(30));
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);
+  // A file may have moved into chunks. Then a client can also leave an upload, which expires after ten minutes.
+  if (report.ok() && report->sound() && report->pending_cleanups > 0 && report->chunks > 0) {
+    world.run_for(std::chrono::minutes(12));
+    report = world.run(world.add_machine("later auditor"), deep_check, plan, key);
+  }
   if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
   run.expect(report->sound(), FailureKind::safety, report->findings.empty() ? "" : report->findings.front());
   run.expect(report->pending_cleanups == 0, FailureKind::liveness,
