@@ -17,6 +17,7 @@ import time
 Step = collections.namedtuple("Step", "name preset targets tests paths has_clusters", defaults=[False])
 
 CORE = ("base/", "net/", "wal/", "chunker/", "dht/", "node/")
+PARSERS = ("base", "net", "wal", "chunker")
 SIMULATED = (*CORE, "tests/sim/", "tests/scenarios/", "tests/support/", "tests/checkers/")
 # The tests of real processes that are short and reach most of the code.
 COMMANDS = "^smoke_(funny|wrong_input|commands|http|read_only_key|console|s3)_test$"
@@ -30,7 +31,11 @@ def unit_step(name, *paths):
 STEPS = [
     Step("scenarios", "asan-quick", ["vortex-sim"], "^sim_", SIMULATED),
     Step("real processes", "asan-quick", ["vortex", "vortex-node"], COMMANDS, (*CORE, "tools/"), True),
-    *(unit_step(module[:-1], module) for module in CORE),
+    # In one step, so that they are built and run side by side.
+    Step("unit tests of parsers", "asan-quick", [f"test_{name}" for name in PARSERS], f"^unit_({'|'.join(PARSERS)})$",
+         tuple(folder for name in PARSERS for folder in (f"{name}/", f"tests/unit/{name}/"))),
+    unit_step("dht", "dht/"),
+    unit_step("node", "node/"),
     unit_step("api", "node/api/"),
     unit_step("gateway", "node/gateway/"),
     unit_step("tools", "tools/"),
@@ -40,7 +45,7 @@ STEPS = [
                                            "tools/backup/", "tools/salvage/", "tests/fuzz/")),
 ]
 # The code that parses bytes from networks and disks, and all code with threads. It builds in a few minutes.
-MINIMUM = {"unit tests of base", "unit tests of net", "unit tests of wal", "unit tests of chunker", "threads"}
+MINIMUM = {"unit tests of parsers", "threads"}
 HANGS_AFTER_SECONDS = 3600
 # A third of the cases of the longest random tests, which take five times as long under a sanitizer.
 FEWER_CASES = {"VORTEX_STRESS_SEEDS": "60", "VORTEX_RAFT_SEEDS": "1..20", "VORTEX_POWER_CUTS": "210", "VORTEX_TEST_CASES": "200"}
