@@ -7,6 +7,7 @@
 
 #include "base/join_or_cancel.h"
 #include "node/client/mount/mount.h"
+#include "node/model/schema/keys.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/silent_client.h"
@@ -261,6 +262,19 @@ Task<Status> create_leased(Env& env, ClusterPlan plan, node::AccessKeyText key, 
   co_return made;
 }
 
+Task<Result<bool>> has_leases_or_open_files(Env& env, ClusterPlan plan, node::AccessKeyText key) {
+  FullClient client(env, plan, key);
+  Result<std::vector<dht::Record>> records = Code::unreachable;
+  const Status connected = co_await client.session.connect(seconds(30));
+  if (connected.ok()) records = co_await read_all_records(client, plan.partitions);
+  co_await client.session.stop();
+  if (!records.ok()) co_return records.error();
+  co_return std::ranges::any_of(*records, [](const dht::Record& record) {
+    return node::name_in(record.key, node::RecordKind::write_lease) ||
+           node::name_in(record.key, node::RecordKind::open_file);
+  });
+}
+
 void write_leases(Run& run) {
   WorldOptions options;
   options.clock_ratio_max = 1.25;
@@ -304,6 +318,9 @@ void write_leases(Run& run) {
   run.expect(lost_without_faults == 0, FailureKind::safety, "a lease was lost although nothing had failed");
   run.expect(history.buffered >= 20 && history.reads.size() >= 20, FailureKind::liveness, "too few leases were used");
   world.run_for(seconds(30));
+  const auto left = world.run(world.add_machine("lease auditor"), has_leases_or_open_files, plan, key);
+  if (!run.expect(left.ok(), FailureKind::liveness, left.ok() ? "" : left.error().to_string())) return;
+  if (!run.expect(!*left, FailureKind::liveness, "leases or open files of clients that are gone are left")) return;
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);
   // A file may have moved into chunks. Then a client can also leave an upload, which expires after ten minutes.
   if (report.ok() && report->sound() && report->pending_cleanups > 0 && report->chunks > 0) {
@@ -312,8 +329,7 @@ void write_leases(Run& run) {
   }
   if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
   run.expect(report->sound(), FailureKind::safety, report->findings.empty() ? "" : report->findings.front());
-  run.expect(report->pending_cleanups == 0, FailureKind::liveness,
-             "leases or open files of clients that are gone are left");
+  run.expect(report->pending_cleanups == 0, FailureKind::liveness, "records are left that should have been cleaned up");
 }
 
 const Registration write_leases_registration("write-leases", "others see what mounts have buffered; late flushes fail",
