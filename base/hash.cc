@@ -1,6 +1,5 @@
 #include "base/hash.h"
 
-#include <openssl/crypto.h>
 #include <xxhash.h>
 #ifdef __x86_64__
 #include <cpuid.h>
@@ -128,27 +127,6 @@ std::array<std::uint8_t, MD5_DIGEST_LENGTH> Md5::finish() {
 Id sha256(ByteView bytes) {
   Sha256 hasher;
   hasher.update(bytes);
-  return hasher.finish();
-}
-
-// RFC 2104. OpenSSL's HMAC() looks up its algorithms by name, which takes longer than hashing a signature.
-Id hmac_sha256(ByteView key, ByteView message) {
-  constexpr std::uint8_t kInner = 0x36, kOuter = 0x5c;
-  Sha256 hasher;
-  std::array<std::uint8_t, 64> pad{};
-  if (key.size() > pad.size()) {
-    std::ranges::copy(sha256(key).bytes, pad.begin());
-  } else {
-    std::ranges::copy(key, pad.begin());
-  }
-  for (std::uint8_t& byte : pad) byte ^= kInner;
-  hasher.update(pad);
-  hasher.update(message);
-  const Id inner = hasher.finish();
-  for (std::uint8_t& byte : pad) byte ^= kInner ^ kOuter;
-  hasher.update(pad);
-  hasher.update(inner.bytes);
-  OPENSSL_cleanse(pad.data(), pad.size());
   return hasher.finish();
 }
 

@@ -95,12 +95,13 @@ std::string canonical_request(const HttpRequest& request, const Signature& signa
   return out;
 }
 
-std::string sign_in_order(const HttpRequest& request, const Signature& signature, const Id& key, ValueOrder order) {
+std::string sign_in_order(const HttpRequest& request, const Signature& signature, const HmacKey& key,
+                          ValueOrder order) {
   std::string text = canonical_request(request, signature, order);
   const Id digest = sha256(as_bytes(text));
   text.assign(kAlgorithm).append(1, '\n').append(signature.time).append(1, '\n').append(signature.scope);
   text.append(1, '\n').append(to_hex(digest.bytes));
-  return to_hex(hmac_sha256(key.bytes, as_bytes(text)).bytes);
+  return to_hex(key.sign(as_bytes(text)).bytes);
 }
 
 Status check_headers(const HttpRequest& request, const Signature& signature) {
@@ -190,10 +191,10 @@ Id signing_key(std::string_view secret, std::string_view scope) {
 }
 
 std::string sign(const HttpRequest& request, const Signature& signature, const Id& key) {
-  return sign_in_order(request, signature, key, ValueOrder::sorted);
+  return sign_in_order(request, signature, HmacKey(key.bytes), ValueOrder::sorted);
 }
 
-Status verify(const HttpRequest& request, const Signature& signature, const Id& key, std::int64_t now_s) {
+Status verify(const HttpRequest& request, const Signature& signature, const HmacKey& key, std::int64_t now_s) {
   const auto time = parse_basic_date(signature.time);
   if (!time) return bad_signature("the time of the request is missing");
   if (now_s < *time - kClockDifferenceMax) return Error(Code::expired, "the request is from the future");

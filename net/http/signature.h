@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/hmac_key.h"
 #include "base/id.h"
 #include "base/result.h"
 #include "net/http/http_message.h"
@@ -40,6 +41,6 @@ Id signing_key(std::string_view secret, std::string_view scope);
 std::string sign(const HttpRequest& request, const Signature& signature, const Id& key);
 // Fails with `expired` if the time is too far away or the URL has expired, `permission_denied` if a header that must be
 // signed is not, and `unauthenticated` if the signature is wrong.
-Status verify(const HttpRequest& request, const Signature& signature, const Id& key, std::int64_t now_s);
+Status verify(const HttpRequest& request, const Signature& signature, const HmacKey& key, std::int64_t now_s);
 
 }  // namespace vnetfs::http

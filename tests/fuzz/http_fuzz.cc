@@ -49,7 +49,7 @@ std::optional<std::string> parse_request(ByteView input, std::size_t step) {
   CHECK(node::IpNetwork::parse(origin.address).has_value());
   CHECK(uri_decode(uri_encode(request->path, Slashes::keep)) == request->path);
   if (auto signature = read_signature(*request); signature.ok())
-    CHECK(!verify(*request, *signature, signing_key("secret", signature->scope), kNow).ok());
+    CHECK(!verify(*request, *signature, HmacKey(signing_key("secret", signature->scope).bytes), kNow).ok());
   if (auto signature = read_signature_v2(*request); signature.ok())
     CHECK(!verify_v2(*request, *signature, "secret", std::string(), kNow).ok());
   return request->method + request->target;

@@ -131,6 +131,7 @@ const S3Service::DerivedKey& S3Service::derive(const std::string& id, const net:
   known.of = key.secret;
   known.scope = scope;
   known.signing = signing_key(known.secret, scope);
+  known.prepared = HmacKey(known.signing.bytes);
   return known;
 }
 
@@ -235,9 +236,10 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   if (signature.is(Code::expired)) co_return refuse(s3::kAccessDenied, signature.error());
   if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, signature.error());
   CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.client_address()), s3::kInvalidAccessKeyId);
-  const Id signing = derive(signature->key, key, signature->scope).signing;
+  const DerivedKey& derived = derive(signature->key, key, signature->scope);
+  const Id signing = derived.signing;
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
-  Status valid = verify(request, *signature, signing, now_s);
+  Status valid = verify(request, *signature, derived.prepared, now_s);
   valid = keys_.limit_attempts(key, http.client_address(), std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
   http.set_authenticated(net::share_of(key.rights.get(), signature->key), is_administrator(key));

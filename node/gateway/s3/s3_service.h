@@ -1,6 +1,7 @@
 // S3 for clients that sign their requests or forms with an access key, and for readers of public buckets.
 #pragma once
 
+#include "base/hmac_key.h"
 #include "base/lru_cache.h"
 #include "base/metrics.h"
 #include "node/gateway/http/key_clients.h"
@@ -30,7 +31,8 @@ class S3Service {
     net::Secret of;
     std::string secret;  // for S3
     std::string scope;
-    Id signing;  // the key for this scope
+    Id signing;        // the key for this scope
+    HmacKey prepared;  // the same
   };
   // Valid until the next call.
   const DerivedKey& derive(const std::string& id, const net::AccessKey& key, const std::string& scope);

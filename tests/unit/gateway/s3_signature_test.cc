@@ -38,7 +38,7 @@ HttpRequest signed_example(std::string target, HttpFields more, const std::strin
 Status verify_example(const HttpRequest& request, std::int64_t now_s) {
   auto signature = read_signature(request);
   REQUIRE(signature.ok());
-  return verify(request, *signature, signing_key(kExampleSecret, signature->scope), now_s);
+  return verify(request, *signature, HmacKey(signing_key(kExampleSecret, signature->scope).bytes), now_s);
 }
 
 }  // namespace
