@@ -9,6 +9,17 @@
 
 namespace vnetfs::wal {
 
+namespace {
+
+// Writers that one sync has released come back one after the other. If the first were written at once, the others would
+// wait for two syncs. So on a slow disk with several writers, a group waits for a fraction of the time of a sync.
+Duration commit_delay(Duration last_write, std::size_t writers) {
+  constexpr Duration kSlowWrite = milliseconds(4), kDelayMax = milliseconds(2);
+  return writers > 1 && last_write >= kSlowWrite ? std::min(last_write / 8, kDelayMax) : Duration(0);
+}
+
+}  // namespace
+
 void Completion::unlink() {
   if (list_ == nullptr) return;
   before_->after_ = after_;
@@ -278,13 +289,24 @@ Task<Result<BatchPosition>> Committer::append(Request request) {
 // --- writing: one group is written while the next one fills ---
 
 Task<void> Committer::run() {
+  Duration delay(0);  // for the next group, from its first batch on
+  Instant write_at{};
   while (state_.ok()) {
     auto cancellation = co_await asio::this_coro::cancellation_state;
     if (cancellation.cancelled() != asio::cancellation_type::none) co_return;
     if (closing_ && filling_->group.empty() && last_had_records_) request_empty_group();
-    if (!filling_->group.empty() || empty_group_requested_) {
+    if (delay > Duration(0) && !filling_->group.empty()) write_at = env_.now() + std::exchange(delay, Duration(0));
+    if (env_.now() < write_at && !congested() && !closing_) {
+      const TimerId timer = env_.clock().call_at(write_at, [this] { idle_.wake(); });
+      const bool woken = co_await idle_.wait();
+      env_.clock().cancel(timer);
+      if (!woken) co_return;
+    } else if (!filling_->group.empty() || empty_group_requested_) {
+      const Instant begun = env_.now();
+      const std::size_t batches = filling_->waiting.size();
       auto written = co_await write_group();
       if (!written.ok()) failed_write(written.error());
+      delay = commit_delay(env_.now() - begun, batches + filling_->waiting.size());
     } else {
       if (closing_) co_return;
       bool woken = co_await idle_.wait();

@@ -56,6 +56,41 @@ TEST_CASE("records that wait for the disk are combined into one write") {
   EXPECT_LE(*groups, 2u);
 }
 
+TEST_CASE("on a hard disk, writers that come back one after the other share each sync, and a single one never waits") {
+  constexpr Duration kSeek = milliseconds(8);
+  constexpr std::uint64_t kRounds = 20;
+  struct Cost {
+    std::uint64_t groups;
+    Duration delayed;  // outside of writes
+  };
+  auto cost_with = [&](OwnerId writers) {
+    Rig rig;
+    rig.machine.drive().set_seek_time(kSeek);
+    auto measure = [](Env& env, wal::Log& log, OwnerId owners) -> Task<Result<Cost>> {
+      auto writer = [](Env& in, wal::Log& to, OwnerId owner) -> Task<void> {
+        for (std::uint64_t round = 0; round < kRounds; ++round) {
+          if (owner > 0) CHECK((co_await sleep_for(in, microseconds(50) * owner)).ok());
+          CHECK((co_await append_text(to, owner, "in turns")).ok());
+        }
+      };
+      const Histogram& writes = env.metrics().histogram("vortex_wal_group_commit_seconds", "");
+      const std::uint64_t groups = writes.count(), writing = writes.sum();
+      const Instant begun = env.now();
+      TaskGroup group(env.loop());
+      for (OwnerId owner = 0; owner < owners; ++owner) group.spawn(writer(env, log, owner));
+      co_await group.join();
+      co_return Cost{writes.count() - groups, env.now() - begun - Duration(writes.sum() - writing)};
+    };
+    Options options = small_options();
+    options.segment_bytes = kMiB;
+    const auto cost = rig.with_log<Cost>(std::bind_back(measure, writers), options);
+    REQUIRE(cost.ok());
+    return *cost;
+  };
+  EXPECT_LE(cost_with(8).groups, kRounds + 2);
+  EXPECT_LE(cost_with(1).delayed, milliseconds(1));
+}
+
 TEST_CASE("truncated records never return, and their segments are reused") {
   Rig rig;
   auto body = [](Env&, wal::Log& log) -> Task<Result<std::size_t>> {
