@@ -258,6 +258,9 @@ class PosixFile final : public File {
   Status write_past_cache_now(std::uint64_t offset, ByteView bytes) const {
     const PagedWrite write(offset, bytes);
     RETURN_IF_ERROR(write_pieces_now(write.head.offset, {&write.head.bytes, 1}));
+    // The pages before these are complete now. Left to the sync, each of them would cost a hard disk a seek.
+    if (write.pages.offset > 0)
+      ::sync_file_range(descriptor_, 0, static_cast<off_t>(write.pages.offset), SYNC_FILE_RANGE_WRITE);
     const int error = write_direct(descriptor_, write.pages);
     if (error != 0 && error != ENOTSUP) return file_error(error, "write", path_);
     if (error != 0) RETURN_IF_ERROR(write_pieces_now(write.pages.offset, {&write.pages.bytes, 1}));
