@@ -12,8 +12,8 @@ namespace {
 
 // Chunks recorded by one request.
 constexpr std::size_t kCopiesPerRequest = 64;
-// While the holders keep up, a batch ends at this size, so that little remains to be synced at the end of the file.
-// Otherwise it grows to half of the window, and a slow disk has fewer syncs.
+// While syncs are quick, a batch ends at this size, so that little remains to be synced at the end of the file.
+// Otherwise it grows to half of the window, and a slow disk has fewer of them.
 constexpr std::size_t kPromptBatchBytes = 12 * kMiB;
 
 Task<Status> set_chunk_id(chunker::StoredChunk& chunk, ChunkHashes& hashes, std::uint64_t salt) {
@@ -31,6 +31,7 @@ struct UploadRun::Batch {
   std::vector<Permit> permits;
   std::size_t held = 0;  // bytes of the window
   Instant begun;
+  Instant prompt_from;  // until then, the holders have spent more time on the previous sync than without one
   TaskGroup staging;
 };
 
@@ -81,8 +82,9 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   const std::size_t held = std::max(chunk.memory, chunk.stored.size());
   std::optional<Permit> reservation = window_.try_acquire(held);
   if (!reservation) {
-    // The current batch frees its part of the window only after it is closed.
-    CO_RETURN_IF_ERROR(close_batch());
+    // The current batch frees its part of the window only after it is closed. A small one waits for the earlier ones
+    // instead. Otherwise the batch that takes its place would be as small, and so on.
+    if (batch_->held + held > options_.window_bytes / 2) CO_RETURN_IF_ERROR(close_batch());
     CO_ASSIGN_OR_RETURN(reservation, co_await window_.acquire(held));
   }
   if (!status_.ok()) co_return status_;
@@ -94,8 +96,8 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   batch_->staging.spawn(stage(sent));
   const bool old = env_.now() - batch_->begun >= options_.batch_lasts;
   const bool full = batch_->held >= sender_.window(options_.window_bytes / 2);
-  const bool holders_wait = closed_batches_.empty() && batch_->held >= kPromptBatchBytes;
-  if (old || full || holders_wait) CO_RETURN_IF_ERROR(close_batch());
+  const bool holders_wait = closed_batches_.empty() && env_.now() >= batch_->prompt_from;
+  if (old || full || (holders_wait && batch_->held >= kPromptBatchBytes)) CO_RETURN_IF_ERROR(close_batch());
   co_return Status();
 }
 
@@ -135,9 +137,11 @@ Task<Status> UploadRun::sync_and_record(Batch& batch) {
 
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   co_await join_or_cancel(batch->staging);
+  const Instant staged = env_.now();
   Status recorded = status_;
   if (recorded.ok()) recorded = co_await sync_and_record(*batch);
   if (!recorded.ok()) fail(recorded.error());
+  batch_->prompt_from = env_.now() + (env_.now() - staged);
   closed_batches_.erase(batch.get());
   batch.reset();
   if (options_.memory && pipeline_) try_hold_memory();

@@ -9,6 +9,8 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kStorePipeline = 16 * kMiB;
+// Only filled if the disks are slower than the client. Each half costs a hard disk three flushes.
+constexpr std::size_t kStoreWindow = 64 * kMiB;
 // For decoding and hashing the body of a request.
 constexpr std::size_t kBodyBuffers = 832 * kKiB;
 // What a slow client has sent does not stay in memory until it has sent more.
@@ -29,6 +31,7 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   if (size) options.expected_bytes = *size;
   options.batch_lasts = kGatewayBatchLasts;
   options.pipeline_bytes = kStorePipeline;
+  options.window_bytes = kStoreWindow;
   // An object of one chunk can only share that within its partition, which is rare.
   options.send.probe_from = options.expected_bytes <= kChunkSizeDefault ? SIZE_MAX : kGatewayProbeFrom;
   return options;

@@ -429,6 +429,40 @@ TEST_CASE("chunks that use more memory than their size do not block their own st
   EXPECT(rig.world.run(rig.machine, body, &rig, options).ok());
 }
 
+TEST_CASE("the slower the holders of a large file are, the fewer syncs they get") {
+  auto syncs_with = [](Duration each_chunk, Duration each_request) {
+    FileRig rig(3);
+    for (std::size_t node = 1; node <= 3; ++node) rig.holders.node(node).delay = each_request;
+    std::size_t syncs = 0;
+    const std::function<void()> count = [&] {
+      ++syncs;
+      rig.holders.before_sync = count;
+    };
+    rig.holders.before_sync = count;
+    auto body = [](Env& env, FileRig* of, Duration pause) -> Task<Status> {
+      CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->files.open_upload("/f", 3, seconds(1)));
+      UploadRun run(env, of->files, of->holders, opened, StoreOptions());
+      Status added;
+      for (std::uint64_t i = 0; added.ok() && i < 60; ++i) {
+        auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(random_bytes(100, i)), chunker::PackOptions());
+        chunk.memory = 4 * kMiB + 100;
+        added = co_await sleep_for(env, pause);
+        if (added.ok()) added = co_await run.add(std::move(chunk));
+      }
+      if (added.ok()) added = co_await run.finish();
+      co_await run.stop();
+      co_return added;
+    };
+    REQUIRE(rig.world.run(rig.machine, body, &rig, each_chunk).ok());
+    return syncs / 3;
+  };
+  EXPECT_EQ(syncs_with(milliseconds(100), Duration(0)), 20u);
+  // A batch is recorded before the next one has 12 MiB, but that takes most of the time.
+  EXPECT_LE(syncs_with(milliseconds(100), milliseconds(120)), 16u);
+  // The window is always full, and the first batch is a small one.
+  EXPECT_LE(syncs_with(milliseconds(10), milliseconds(120)), 12u);
+}
+
 TEST_CASE("only an administrator can require more copies than the cluster has by default") {
   FileRig rig;
   Caller caller = rig.root;
