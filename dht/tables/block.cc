@@ -93,7 +93,7 @@ void BlockCursor::begin(ByteView records) {
   next();
 }
 
-void BlockCursor::next() {
+[[gnu::flatten]] void BlockCursor::next() {
   done_ = true;
   if (rest_.empty()) return;
   std::uint64_t shared = 0, own = 0, tag = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/endian.h"
 
 namespace vnetfs::dht {
 
@@ -12,6 +13,7 @@ namespace {
 // head.
 std::uint32_t head_of(ByteView key, std::size_t at) {
   std::uint32_t head = 0;
+  if (at + sizeof(head) <= key.size()) return std::byteswap(load_le<std::uint32_t>(key.data() + at));
   for (std::size_t i = at; i < at + sizeof(head); ++i) head = head << 8 | (i < key.size() ? key[i] : std::uint8_t(0));
   return head;
 }
@@ -23,7 +25,7 @@ int compare_beginning(ByteView key, ByteView prefix) {
 
 }  // namespace
 
-RecordMap::Cursor::Cursor(const RecordMap& map, ByteView from) {
+[[gnu::flatten]] RecordMap::Cursor::Cursor(const RecordMap& map, ByteView from) {
   for (const Node* node = map.root_.get(); node;) {
     const std::size_t at = node->leaf ? look_up(*node, from).at : child_for(*node, from);
     path_.at(depth_++) = {node, at};

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t kGapSkippedMin = 32;
 
-ByteView assign_key(ByteVector& into, Section section, const Id& partition_key, ByteView name) {
+[[gnu::flatten]] ByteView assign_key(ByteVector& into, Section section, const Id& partition_key, ByteView name) {
   const SortKey key(section, partition_key, name);
   into.assign(key.view().begin(), key.view().end());
   return into;
