@@ -1,6 +1,7 @@
 #include "node/client/transfer/stream.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/limits.h"
 
@@ -21,18 +22,22 @@ Task<Result<Piece>> MemorySource::read(MutableBytes into) {
 Task<Result<StreamPrefix>> read_prefix(ByteSource& source) {
   StreamPrefix prefix;
   // Most files are small, and many may be stored at the same time.
-  ByteVector bytes(kFirstRead);
+  std::array<std::uint8_t, kFirstRead> first;
+  MutableBytes space = first;
   std::size_t have = 0;
-  while (have <= kInlineMax && prefix.hole == 0) {
-    if (have == bytes.size()) bytes.resize(std::min(2 * have, kInlineMax + 1));
-    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(MutableBytes(bytes).subspan(have)));
+  while (have <= kInlineMax && prefix.hole == 0 && !prefix.ended) {
+    if (have == space.size()) {
+      if (prefix.bytes.empty()) prefix.bytes = to_vector(first);
+      prefix.bytes.resize(std::min(2 * have, kInlineMax + 1));
+      space = prefix.bytes;
+    }
+    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(space.subspan(have)));
     have += piece.bytes;
     prefix.hole = piece.hole;
     prefix.ended = piece.bytes == 0 && piece.hole == 0;
-    if (prefix.ended) break;
   }
-  bytes.resize(have);
-  prefix.bytes = std::move(bytes);
+  if (prefix.bytes.empty()) prefix.bytes = to_vector(space.first(have));
+  prefix.bytes.resize(have);
   co_return prefix;
 }
 

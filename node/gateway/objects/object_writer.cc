@@ -102,7 +102,12 @@ Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, no
 
 Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Change change, node::Attributes& attributes,
                                                     Send send) {
-  if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
+  if (target_) return commit_to_target(std::move(change), attributes, std::move(send));
+  return commit_to_path(std::move(path), std::move(change), attributes, std::move(send));
+}
+
+Task<Result<node::Inode>> ObjectWriter::commit_to_path(std::string path, node::Change change,
+                                                       node::Attributes& attributes, Send send) {
   const node::Precondition wanted = change.only_if;
   for (ConflictLoop loop(client_.env, ConflictLoop::kBrief);;) {
     if (find_preserved_) {

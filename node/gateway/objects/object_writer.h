@@ -79,6 +79,8 @@ class ObjectWriter final : public node::MetadataClient {
   // These repeat `send` while other clients interfere.
   using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);
+  Task<Result<node::Inode>> commit_to_path(std::string path, node::Change change, node::Attributes& attributes,
+                                           Send send);
   Task<Result<node::Inode>> commit_to_target(node::Change change, node::Attributes& attributes, Send send);
 
   node::ClientParts& client_;

@@ -1,6 +1,7 @@
 #include "node/model/schema/object_places.h"
 
 #include <algorithm>
+#include <array>
 
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/snapshot.h"
@@ -8,9 +9,9 @@
 namespace vnetfs::node {
 
 bool is_natural(std::string_view name) {
-  const bool reserved =
-      name == kEscapedDirectory || name == kVersionsDirectory || name == kSnapshotsName || name == kUploadsDirectory;
-  return !reserved && check_name(name).ok();
+  constexpr std::array kReserved = {kEscapedDirectory, kVersionsDirectory, kSnapshotsName, kUploadsDirectory};
+  static_assert(std::ranges::all_of(kReserved, [](std::string_view reserved) { return reserved.starts_with('.'); }));
+  return !(name.starts_with('.') && std::ranges::contains(kReserved, name)) && check_name(name).ok();
 }
 
 ObjectPlaces::ObjectPlaces(const Path& object) {

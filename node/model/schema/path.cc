@@ -19,7 +19,9 @@ Status check_whole(std::string_view text) {
 
 // Splits into components, leaving out "." and empty ones.
 Result<std::vector<std::string>> split(std::string_view text) {
+  constexpr std::size_t kUsualDepth = 4;
   std::vector<std::string> names;
+  names.reserve(kUsualDepth);
   while (!text.empty()) {
     std::size_t end = std::min(text.find('/'), text.size());
     std::string_view name = text.substr(0, end);

@@ -251,16 +251,17 @@ Task<Status> ObjectWalk::walk(std::size_t depth, Id partition_key, std::string_v
       late_ = env_.now() >= enough_;
     }
     while (!cursor.ready()) CO_RETURN_IF_ERROR(co_await cursor.fetch(env_));
-    const bool ended = cursor.done() || (depth == 0 && !name_at(cursor).starts_with(query_.objects.prefix));
+    const std::string_view name = cursor.done() ? std::string_view() : name_at(cursor);
+    const bool ended = cursor.done() || (depth == 0 && !name.starts_with(query_.objects.prefix));
     const std::string_view due(level.name.data(), level.passed.empty() ? 0 : level.passed.back().length);
-    if (!due.empty() && (ended || keys_precede(due, name_at(cursor)))) {
+    if (!due.empty() && (ended || keys_precede(due, name))) {
       if (ends_before(due, "/")) break;
       const Id directory = level.passed.back().id;
       level.passed.pop_back();
       CO_RETURN_IF_ERROR(co_await descend(depth + 1, due, directory, from));
       continue;
     }
-    if (ended || ends_before(name_at(cursor))) break;
+    if (ended || ends_before(name)) break;
     ++page_.steps;
     dht::PackedRecordPtr large;
     if (cursor.get().kind == dht::ValueKind::location) {

@@ -38,7 +38,7 @@ PlannedChange& NamespacePlan::describe(Action action, ChangedName at, std::optio
   CHECK_MSG(!before || !after || (before->id == after->id && before->type == after->type),
             "a change concerns one file");
   CHECK_MSG(!after || !after->attributes.label || after->links <= 1, "a version could be changed through another name");
-  changes_.push_back({action, std::move(at), std::move(before), std::move(after)});
+  changes_.emplace_back(action, std::move(at), std::move(before), std::move(after));
   if (const NewDirectory* made = new_directory(changes_.back().at.directory)) changes_.back().charged_to = made->below;
   return changes_.back();
 }

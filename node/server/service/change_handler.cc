@@ -265,8 +265,8 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
   for (FileChange& change : request.changes)
     if (auto& use = change.options.lease) use->lease.session = session_id(caller.key, use->lease.session);
   net::ChangeFilesResponse response;
-  response.results.resize(request.changes.size());
   if (request.changes.size() != 1) {
+    response.results.resize(request.changes.size());
     ChangeBatch batch(service, caller, service.env().now() + timeout);
     CO_RETURN_IF_ERROR(co_await batch.run(request.changes, response.results));
     co_return response;
@@ -275,10 +275,11 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
   change.options.timeout = timeout;
   CopyThrottle::ClientRequest timed(is_timed(change.operation) ? service.throttle() : nullptr, RequestKind::write_name,
                                     context);
-  ChangeExecutor executor(service, caller, change, response.results.front());
+  ChangeResult result;
+  ChangeExecutor executor(service, caller, change, result);
   CO_RETURN_IF_ERROR(co_await std::visit(executor, change.operation));
-  if (change.return_directory != ReturnDirectory::no)
-    co_await add_directory(service.names(), caller, change, response.results.front());
+  if (change.return_directory != ReturnDirectory::no) co_await add_directory(service.names(), caller, change, result);
+  response.results.push_back(std::move(result));
   co_return response;
 }
 
