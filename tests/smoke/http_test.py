@@ -541,9 +541,15 @@ def plain_http(cluster, s3, other):
     expect(ask("GET", "/%zz")[0] == 400, "a malformed request")
 
 
+def cluster_with_log(programs, log):
+    cluster = Cluster(programs, 3, flags=("--http-domain", "s3.test", "--http-access-log", log, "--http-threads", "3"))
+    # s3.env must be right even in a shell in which a server has been tried.
+    cluster.environment |= {"VORTEX_ROOT_ACCESS_KEY": "of-a-server", "VORTEX_ROOT_SECRET_KEY": "secret-of-a-server"}
+    return cluster
+
+
 def main(programs):
-    with (tempfile.TemporaryDirectory() as logs,
-          Cluster(programs, 3, flags=("--http-domain", "s3.test", "--http-access-log", logs + "/access", "--http-threads", "3")) as cluster):
+    with tempfile.TemporaryDirectory() as logs, cluster_with_log(programs, logs + "/access") as cluster:
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
             settings = dict(line[len("export ") :].strip().split("=", 1) for line in file)

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -278,6 +279,9 @@ Result<std::size_t> Cluster::add() {
   if (port > 65535) return Error(Code::invalid_argument, "port " + std::to_string(port) + " is out of range");
   node.address = loopback(port);
   node.data = directory_ + "/" + (options_.disks > 0 ? node.machine() : "node-" + std::to_string(node.index));
+  // They are meant for a server, and would replace the credentials that s3.env gets.
+  for (const std::string name : {"VORTEX_ROOT_ACCESS_KEY", "VORTEX_ROOT_SECRET_KEY"})
+    for (const char* suffix : {"", "_FILE"}) ::unsetenv((name + suffix).c_str());
   std::vector<std::string> first_time = {"--create"};
   if (!nodes_.empty()) {
     ASSIGN_OR_RETURN(const std::string token, join_token_file());
