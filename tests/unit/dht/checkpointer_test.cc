@@ -64,7 +64,11 @@ Task<Status> release_segments(Env& env) {
     CO_RETURN_IF_ERROR(co_await rig.propose(kBusyGroup, 150 * kKiB));
     rig.log_space.release(0);
   }
-  auto released = [&rig] { return rig.log->live_segments() < 6; };
+  // After a slow sync, the busy group's last checkpoint can be several segments old.
+  auto saved = [&rig] { return !rig.find(kBusyGroup)->checkpointing; };
+  (void)co_await rig.wait_until(saved);
+  CO_RETURN_IF_ERROR(co_await checkpoint_now(rig, kBusyGroup));
+  auto released = [&rig] { return rig.log->live_segments() < 3; };
   const bool fewer = co_await rig.wait_until(released);
   EXPECT(fewer);
   co_await rig.stop();

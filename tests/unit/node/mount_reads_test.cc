@@ -304,7 +304,7 @@ Task<void> patch_until(Env& env, sim::FullClient& client, const bool& ended) {
     const auto written =
         co_await client.storer.write("/b/table", commits * 3 % kTablePages * kTablePage, source, options);
     if (!written.ok()) co_return;
-    if (commits == 1000) break;
+    if (commits == 10'000) break;
   }
   EXPECT(ended);
 }
@@ -324,8 +324,9 @@ Task<Status> copy_beside_writer(Env& env, FakeKernel& one, FakeKernel& two) {
   TaskGroup writer(env.loop());
   writer.spawn(patch_until(env, one.client, ended));
   Status done = co_await sleep_for(env, milliseconds(500));
-  if (done.ok()) done = co_await without_response(names.copy("/b/table", "/copy", kCopiedWithin));
-  // This change keeps the content before it as a version.
+  if (done.ok()) done = co_await without_response(names.copy("/b/table", "/copy", seconds(1)));
+  // This change keeps the content before it as a version. Like the move, it is repeated until it falls between two
+  // commits of the writer, which can take seconds.
   StoreOptions options;
   options.change.interface = Interface::versions;
   MemorySource source(as_bytes("version"));
