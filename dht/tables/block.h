@@ -14,7 +14,7 @@ namespace vnetfs::dht {
 enum class BlockKind : std::uint8_t {
   data,   // records, by key and then from the newest version to the oldest
   index,  // a filter, and for each of some data blocks a key above all its keys, and its position
-  top,    // the same for all index blocks, without a filter
+  top,    // the same for all index blocks; its filter is empty, or has the partition keys of a small table
   piece,  // of a snapshot: like a data block, but with values of any size instead of locations
 };
 

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "base/hash.h"
+#include "dht/tables/filter.h"
+
 namespace vnetfs::dht {
 
 Result<TablePtr> Table::open(const ReplicaFiles& files, TableInfo info) {
@@ -23,7 +26,10 @@ Table::Table(TableInfo info, DataFilePtr file, std::vector<DataFilePtr> value_fi
       index_(std::move(index)),
       cached_(file_->store().cache) {}
 
-bool Table::lacks_prefix_of(ByteView key) const { return lacking_[key.front()] == key_in(key).partition_key; }
+bool Table::lacks_prefix_of(ByteView key) const {
+  if (lacking_[key.front()] == key_in(key).partition_key) return true;
+  return top_ && !top_->filter().empty() && !may_contain(top_->filter(), xxh3(key.first(kKeyPrefixBytes)));
+}
 
 void Table::note_lacking_prefix_of(ByteView key) const { lacking_[key.front()] = key_in(key).partition_key; }
 

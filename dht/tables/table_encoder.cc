@@ -6,6 +6,11 @@
 
 namespace vnetfs::dht {
 
+namespace {
+// The top block stays in memory, so only a table with few partition keys has a filter there.
+constexpr std::size_t kTopFilterPrefixesMax = 2048;
+}  // namespace
+
 TableEncoder::TableEncoder(std::uint32_t number, const TableStore& store)
     : cipher_(store.cipher), data_block_bytes_(store.data_block_bytes), blocks_per_index_(store.blocks_per_index) {
   info_.number = number;
@@ -29,6 +34,8 @@ void TableEncoder::add(RecordVersion record) {
   if (common < record.key.size()) {
     if (data_.records().size() >= data_block_bytes_) end_data_block(record.key.first(common + 1));
     if (common < kKeyPrefixBytes || hashes_.empty()) hashes_.push_back(xxh3(record.key.first(kKeyPrefixBytes)));
+    if (common < kKeyPrefixBytes && prefix_hashes_.size() <= kTopFilterPrefixesMax)
+      prefix_hashes_.push_back(hashes_.back());
     hashes_.push_back(xxh3(record.key));
   }
   ByteVector location;
@@ -71,7 +78,8 @@ TableInfo TableEncoder::finish() {
   bound.push_back(0);
   end_data_block(bound);
   if (index_.count() > 0) end_index_block(bound);
-  info_.top = write_block(BlockKind::top, ByteView(), top_);
+  const bool few = prefix_hashes_.size() <= kTopFilterPrefixesMax;
+  info_.top = write_block(BlockKind::top, few ? make_filter(prefix_hashes_) : ByteVector(), top_);
   for (const auto& [file, bytes] : value_use_) info_.values.push_back({file, bytes});
   return info_;
 }

@@ -34,7 +34,7 @@ class TableEncoder {
   TableInfo info_;
   std::uint64_t size_ = 0;
   BlockBuilder data_, index_, top_;
-  std::vector<std::uint64_t> hashes_;  // for the filter of index_
+  std::vector<std::uint64_t> hashes_, prefix_hashes_;  // for the filters of index_ and top_
   ValueLocation next_value_;
   std::map<std::uint32_t, std::uint64_t> value_use_;  // bytes by file
 };

@@ -577,6 +577,8 @@ TEST_CASE("a cold lookup reads one data block, and a queue does not pass its tom
       EXPECT(record);
     }
     EXPECT_LT(counter_of(replica.env(), "vortex_metadata_cache_misses_total") - before, 1200);
+    const Key other{replica.env().random().id(), numbered(0, 0).key.name};
+    for (const TablePtr& table : *records.view().tables) EXPECT(table->lacks_prefix_of(SortKey(other).view()));
     std::size_t skipped = 0;
     for (std::uint32_t i = 0; i < 3000; ++i) {
       CO_RETURN_IF_ERROR(co_await replica.write(std::vector<Write>(1, numbered(i, std::nullopt))));
