@@ -137,6 +137,8 @@ class UploadRun {
   Status close_batch();
   Task<void> record_batch(std::unique_ptr<Batch> batch);
   Task<Status> sync_and_record(Batch& batch);
+  void leave_window(Batch& batch);
+  Task<Status> gather(Batch& batch);
   Task<Status> record(const Batch& batch);
   Task<void> renew();
   Task<Status> wait_for_memory();

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "base/deadline.h"
 #include "base/join_or_cancel.h"
 #include "chunker/salt.h"
 #include "node/client/transfer/storer.h"
@@ -15,6 +16,13 @@ constexpr std::size_t kCopiesPerRequest = 64;
 // While syncs are quick, a batch ends at this size, so that little remains to be synced at the end of the file.
 // Otherwise it grows to half of the window, and a slow disk has fewer of them.
 constexpr std::size_t kPromptBatchBytes = 12 * kMiB;
+// Durable chunks wait until so many can be recorded together. The time is far less than a holder needs to leave the
+// cluster: these chunks could not be sent again.
+constexpr std::size_t kGatheredChunks = 32;
+constexpr Duration kGatherTimeMax = seconds(2);
+// With more batches outside the window, recording does not keep up. Then the next ones stay in it until they are
+// recorded.
+constexpr std::ptrdiff_t kUnrecordedBatchesMax = 3;
 
 Task<Status> set_chunk_id(chunker::StoredChunk& chunk, ChunkHashes& hashes, std::uint64_t salt) {
   CO_ASSIGN_OR_RETURN(const Id hash, co_await hashes.next_hash(chunk.header.plain_size));
@@ -30,8 +38,9 @@ struct UploadRun::Batch {
   std::vector<std::unique_ptr<PendingChunk>> pending_chunks;
   std::vector<Permit> permits;
   std::size_t held = 0;  // bytes of the window
-  Instant begun;
+  Instant begun, staged;
   Instant prompt_from;  // until then, the holders have spent more time on the previous sync than without one
+  bool gathers = false, awaited = false;
   TaskGroup staging;
 };
 
@@ -96,7 +105,7 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   batch_->staging.spawn(stage(sent));
   const bool old = env_.now() - batch_->begun >= options_.batch_lasts;
   const bool full = batch_->held >= sender_.window(options_.window_bytes / 2);
-  const bool holders_wait = closed_batches_.empty() && env_.now() >= batch_->prompt_from;
+  const bool holders_wait = std::ranges::none_of(closed_batches_, &Batch::held) && env_.now() >= batch_->prompt_from;
   if (old || full || (holders_wait && batch_->held >= kPromptBatchBytes)) CO_RETURN_IF_ERROR(close_batch());
   co_return Status();
 }
@@ -124,32 +133,62 @@ Task<Status> UploadRun::record(const Batch& batch) {
   co_return Status();
 }
 
+void UploadRun::leave_window(Batch& batch) {
+  if (std::exchange(batch.held, 0) == 0) return;
+  for (const auto& pending : batch.pending_chunks) pending->stored = Buffer();
+  batch.permits.clear();
+  batch_->prompt_from = env_.now() + (env_.now() - batch.staged);
+  if (options_.memory && pipeline_) try_hold_memory();
+  changed_.notify_all();
+}
+
+// Each recording costs a hard disk as much as writing several MiB. So a durable batch passes its chunks to an earlier
+// one that waits for more, or else waits itself.
+Task<Status> UploadRun::gather(Batch& batch) {
+  if (std::ranges::count(closed_batches_, std::size_t(0), &Batch::held) >= kUnrecordedBatchesMax) co_return Status();
+  leave_window(batch);
+  if (const auto earlier = std::ranges::find_if(closed_batches_, &Batch::gathers); earlier != closed_batches_.end()) {
+    std::ranges::move(batch.pending_chunks, std::back_inserter((*earlier)->pending_chunks));
+    batch.pending_chunks.clear();
+    co_return Status();
+  }
+  const Instant latest = batch.begun + kGatherTimeMax;
+  Status waited;
+  batch.gathers = true;
+  while (waited.ok() && !batch.awaited && batch.pending_chunks.size() < kGatheredChunks && env_.now() < latest)
+    waited = co_await with_deadline(env_, latest, changed_.notified());
+  batch.gathers = false;
+  co_return waited.is(Code::timed_out) ? Status() : waited;
+}
+
 Task<Status> UploadRun::sync_and_record(Batch& batch) {
   CO_RETURN_IF_ERROR(co_await sender_.make_durable(batch.pending_chunks));
   kill_point(env_, kill_points::kClientSynced);
+  const bool coded = std::ranges::any_of(batch.pending_chunks, &PendingChunk::coded);
+  // Shards may have to be sent again, and a tenant's quota does not count all chunks before they are recorded.
+  if (!coded && !upload_.bytes_max) CO_RETURN_IF_ERROR(co_await gather(batch));
   Status recorded = co_await record(batch);
   // A stripe is refused if the chunk has another one, or if one of its nodes has left.
-  if (!recorded.is(Code::too_few_nodes) || std::ranges::none_of(batch.pending_chunks, &PendingChunk::coded))
-    co_return recorded;
+  if (!recorded.is(Code::too_few_nodes) || !coded) co_return recorded;
   CO_RETURN_IF_ERROR(co_await sender_.replace_stripes(batch.pending_chunks));
   co_return co_await record(batch);
 }
 
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   co_await join_or_cancel(batch->staging);
-  const Instant staged = env_.now();
+  batch->staged = env_.now();
   Status recorded = status_;
   if (recorded.ok()) recorded = co_await sync_and_record(*batch);
   if (!recorded.ok()) fail(recorded.error());
-  batch_->prompt_from = env_.now() + (env_.now() - staged);
+  leave_window(*batch);
   closed_batches_.erase(batch.get());
-  batch.reset();
-  if (options_.memory && pipeline_) try_hold_memory();
   changed_.notify_all();
 }
 
 Task<Status> UploadRun::finish() {
   CO_RETURN_IF_ERROR(close_batch());
+  for (Batch* batch : closed_batches_) batch->awaited = true;
+  changed_.notify_all();
   while (!closed_batches_.empty()) CO_RETURN_IF_ERROR(co_await changed_.notified());
   co_return status_;
 }
@@ -184,7 +223,7 @@ bool UploadRun::try_hold_memory() {
   return options_.memory->try_hold(bytes, TransferMemory::Term::brief);
 }
 
-// Returns when the pipeline may fill a chunk. Without memory to spare, all earlier ones must be recorded first.
+// Returns when the pipeline may fill a chunk. Without memory to spare, all earlier ones must be durable first.
 Task<Status> UploadRun::wait_for_memory() {
   while (pipeline_->window_memory() + window_.used() > 0) {
     if (try_hold_memory()) co_return Status();

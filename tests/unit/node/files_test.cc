@@ -463,6 +463,42 @@ TEST_CASE("the slower the holders of a large file are, the fewer syncs they get"
   EXPECT_LE(syncs_with(milliseconds(10), milliseconds(120)), 12u);
 }
 
+TEST_CASE("the batches of a large file are recorded together, unless they are slow or a tenant's") {
+  // Adds 20 batches. Returns how often the number of recorded chunks has grown, without a call of finish().
+  auto body = [](Env& env, FileRig* of, Duration pause, bool has_quota) -> Task<Result<std::size_t>> {
+    CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->files.open_upload("/f", 3, seconds(1)));
+    if (has_quota) opened.bytes_max = 1024 * kMiB;
+    UploadRun run(env, of->files, of->holders, opened, StoreOptions());
+    std::set<ChunkId> unrecorded;
+    std::size_t recordings = 0;
+    Status done;
+    for (std::uint64_t i = 0; done.ok() && pause * i <= pause * 60 + seconds(2); ++i) {
+      auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(random_bytes(100, i)), chunker::PackOptions());
+      chunk.memory = 4 * kMiB + 100;
+      if (i < 60) unrecorded.insert(chunk.id);
+      if (i < 60) done = co_await run.add(std::move(chunk));
+      if (done.ok()) done = co_await sleep_for(env, pause);
+      const std::set<ChunkId> before = unrecorded;
+      for (const ChunkId& id : before) {
+        const auto record = co_await of->chunk_records.get(id, seconds(1));
+        if (record.ok() && *record) unrecorded.erase(id);
+      }
+      recordings += unrecorded.size() < before.size();
+    }
+    EXPECT(done.ok());
+    EXPECT(unrecorded.empty());
+    co_await run.stop();
+    co_return recordings;
+  };
+  auto recordings_with = [&body](Duration pause, bool has_quota) {
+    FileRig rig(3);
+    return rig.world.run(rig.machine, body, &rig, pause, has_quota).value();
+  };
+  EXPECT_EQ(recordings_with(milliseconds(20), false), 2u);
+  EXPECT_EQ(recordings_with(seconds(1), false), 20u);
+  EXPECT_EQ(recordings_with(milliseconds(20), true), 20u);
+}
+
 TEST_CASE("only an administrator can require more copies than the cluster has by default") {
   FileRig rig;
   Caller caller = rig.root;

@@ -58,6 +58,36 @@ TEST_CASE("the retry of a commit through a symbolic link finds that it was execu
   }
 }
 
+TEST_CASE("an upload waits while its chunks cannot be recorded") {
+  struct SlowRecords : TenantSpace {
+    explicit SlowRecords(Env& its_env) : env(its_env) {}
+    Task<Result<Reservation>> reserve(TenantTag, std::uint64_t, SpaceUse) override {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(10)));
+      co_return Reservation();
+    }
+    Env& env;
+  };
+  auto body = [](Env& env, FileRig* of) -> Task<Result<std::uint64_t>> {
+    CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->files.open_upload("/f", 3, seconds(1)));
+    SlowRecords slow(env);
+    TenantSpace* const usual = std::exchange(of->chunk_records.tenant_space, &slow);
+    UploadRun run(env, of->files, of->holders, opened, StoreOptions());
+    std::uint64_t added = 0;
+    for (const Instant end = env.now() + seconds(5); env.now() < end; ++added) {
+      auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(random_bytes(100, added)), chunker::PackOptions());
+      chunk.memory = 4 * kMiB + 100;
+      Status done = co_await run.add(std::move(chunk));
+      if (done.ok()) done = co_await sleep_for(env, milliseconds(10));
+      EXPECT(done.ok());
+    }
+    co_await run.stop();
+    of->chunk_records.tenant_space = usual;
+    co_return added;
+  };
+  FileRig rig(3);
+  EXPECT_LT(rig.world.run(rig.machine, body, &rig).value(), 120u);
+}
+
 TEST_CASE("a store that is slower than the garbage collector fails, leaves nothing behind, and can be repeated") {
   FileRig rig;
   ByteVector content = random_bytes(20'000, 1);
