@@ -10,6 +10,7 @@ import resource
 import signal
 import socket
 import struct
+import subprocess
 import sys
 import time
 import uuid
@@ -216,6 +217,10 @@ class Checks:
         raised(FileExistsError, system.open, "/table/done/0.csv", "xb")
         system.rm("/table", recursive=True)
         assert not system.exists("/table")
+
+    def check_python_files(self):
+        script = pathlib.Path(__file__).with_name("python_file_checks.py")
+        subprocess.run([sys.executable, "-B", script, ",".join(self.addresses), self.key], check=True)
 
     def check_health_and_reflection(self):
         channel = self.channel()

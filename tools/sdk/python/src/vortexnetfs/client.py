@@ -25,8 +25,7 @@ class Client:
         self._nodes = Nodes(addresses.split(",") if isinstance(addresses, str) else addresses, key, credentials, timeout)
 
     def close(self):
-        for channel in self._nodes.channels:
-            channel.close()
+        self._nodes.close()
 
     def __enter__(self):
         return self

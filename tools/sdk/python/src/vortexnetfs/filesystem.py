@@ -2,8 +2,13 @@
 
 import contextlib
 import datetime
+import glob
+import io
+import pathlib
 import posixpath
 
+from fsspec.compression import compr
+from fsspec.core import get_compression
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 from fsspec.utils import stringify_path
 
@@ -18,6 +23,12 @@ TYPES = {messages.FILE_TYPE_REGULAR: "file", messages.FILE_TYPE_DIRECTORY: "dire
 def describe(path, info):
     return {"name": path, "size": info.size, "type": TYPES.get(info.type, "other"), "mode": info.mode,
             "mtime": info.modified.ToNanoseconds() / 1e9, "version": info.version, "etag": info.etag}
+
+
+def outermost(paths):
+    """Leaves out what is below another one of the paths."""
+    given = set(map(pathlib.PurePosixPath, paths))
+    return [path for path in paths if given.isdisjoint(pathlib.PurePosixPath(path).parents)]
 
 
 class VortexFileSystem(AbstractFileSystem):
@@ -87,11 +98,24 @@ class VortexFileSystem(AbstractFileSystem):
             (self.client.remove_tree if recursive else self.client.remove)(each)
 
     def mv(self, path1, path2, **_):
-        """Renames a file or directory atomically, or moves it into an existing directory."""
-        path, to = self._strip_protocol(path1), self._strip_protocol(path2)
-        if path != to and self.isdir(to):
-            to = posixpath.join(to, posixpath.basename(path))
-        self.client.rename(path, to)
+        """Renames a file or directory atomically, or moves it into an existing directory. Several of them, by a pattern
+        or a list, move one by one: into a directory, or to the names in a list of equal length."""
+        paths, targets = self._strip_protocol(path1), self._strip_protocol(path2)
+        if isinstance(paths, list):
+            several = True
+        else:
+            several = glob.has_magic(paths) and not self.exists(paths)
+            paths = outermost(self.expand_path(paths)) if several else [paths]
+        if isinstance(targets, str):
+            if several or stringify_path(path2).endswith("/"):
+                self.makedirs(targets, exist_ok=True)
+            into = paths != [targets] and self.isdir(targets)
+            targets = [posixpath.join(targets, posixpath.basename(path)) if into else targets for path in paths]
+        moved = {path: to for path, to in zip(paths, targets) if path != to}
+        if not len(paths) == len(targets) == len(set(targets)) or any(to in moved for to in moved.values()):
+            raise ValueError("each file needs a new name of its own")
+        for path, to in zip(paths, targets):
+            self.client.rename(path, to)
 
     def cp_file(self, path1, path2, **_):
         if self.isdir(path1):
@@ -99,6 +123,12 @@ class VortexFileSystem(AbstractFileSystem):
         else:
             self._make_parents(path2)
             self.client.copy(self._strip_protocol(path1), self._strip_protocol(path2))
+
+    def open(self, path, mode="rb", block_size=None, cache_options=None, compression=None, **options):
+        compression = get_compression(self._strip_protocol(path), compression)
+        if compression is None or "r" in mode or "b" not in mode:
+            return super().open(path, mode, block_size, cache_options, compression, **options)
+        return CompressedWriter(compr[compression], super().open(path, mode, block_size, cache_options, **options))
 
     def _open(self, path, mode="rb", block_size=None, autocommit=True, cache_options=None, **options):
         if not autocommit and mode != "rb":
@@ -112,6 +142,44 @@ class VortexFileSystem(AbstractFileSystem):
         if file.details["type"] == "directory":
             raise make_error("is_directory", "is a directory", path)
         return file
+
+
+class CompressedWriter(io.BufferedIOBase):
+    """The compressors leave the file below them open, and so would not report that it cannot be stored."""
+
+    def __init__(self, compress, file):
+        self.name, self._file = file.name, file
+        self._compressor = self._step(compress, file, mode="w")
+
+    def _step(self, function, *arguments, **options):
+        try:
+            return function(*arguments, **options)
+        except BaseException:
+            self.discard()
+            raise
+
+    @property
+    def info(self):
+        return self._file.info
+
+    def discard(self):
+        super().close()
+        self._file.discard()
+
+    def writable(self):
+        return True
+
+    def tell(self):
+        return self._compressor.tell()
+
+    def write(self, data):
+        return self._compressor.write(data)
+
+    def close(self):
+        if not self.closed and not self._file.closed:
+            self._step(self._compressor.close)
+        super().close()
+        self._file.close()
 
 
 class RangeFile(AbstractBufferedFile):

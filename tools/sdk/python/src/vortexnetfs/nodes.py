@@ -3,16 +3,15 @@
 import random
 import time
 import uuid
+import weakref
 
 import grpc
 
 from . import messages
+from .channels import CHANNELS
 from .errors import Unavailable, error_of, make_error
 
 PING_AFTER, PING_TIMEOUT, TIMEOUT_MAX = 1, 5, 120
-OPTIONS = {"grpc.keepalive_time_ms": 10_000, "grpc.keepalive_timeout_ms": 10_000,
-           "grpc.http2.max_pings_without_data": 0, "grpc.max_reconnect_backoff_ms": 1000,
-           "grpc.max_receive_message_length": 64 << 20}
 
 
 def message_class(name):
@@ -36,19 +35,25 @@ class Nodes:
     def __init__(self, addresses, key, credentials, timeout):
         if not addresses or not 0 < timeout <= TIMEOUT_MAX:
             raise ValueError(f"a client needs an address, and a timeout of at most {TIMEOUT_MAX} s")
-        options = list(OPTIONS.items())
-        self.channels = [grpc.secure_channel(address, credentials, options) if credentials
-                         else grpc.insecure_channel(address, options) for address in addresses]
+        self.addresses, self.credentials, self.owner = list(addresses), credentials, object()
+        self.close = weakref.finalize(self, CHANNELS.close, self.owner)
+        self.close.atexit = False
         self.key, self.timeout = key.strip(), timeout
         self.current, self.answered = 0, [-PING_AFTER] * len(addresses)
 
+    def channel(self, node):
+        if not self.close.alive:
+            raise ValueError("the client is closed")
+        return CHANNELS.get(self.owner, self.addresses[node], self.credentials)
+
+    @CHANNELS.in_use()
     def run(self, path, action):
         """Repeats action(attempt) until a node answers."""
         metadata = [("authorization", "Bearer " + self.key), ("vortex-operation-id", uuid.uuid4().hex)]
         in_doubt, deadline, pause = False, None, 0.01
         while True:
             node = self.current
-            attempt = Attempt(self.channels[node], metadata + ([("vortex-retry", "1")] if in_doubt else []))
+            attempt = Attempt(self.channel(node), metadata + ([("vortex-retry", "1")] if in_doubt else []))
             try:
                 if time.monotonic() - self.answered[node] >= PING_AFTER:
                     attempt.invoke("Ping", messages.Empty(), PING_TIMEOUT)
@@ -60,7 +65,7 @@ class Nodes:
             if not isinstance(error, Unavailable):
                 break
             in_doubt = in_doubt or (attempt.sent and error.code != "busy")
-            self.current, self.answered[node] = (node + 1) % len(self.channels), -PING_AFTER
+            self.current, self.answered[node] = (node + 1) % len(self.addresses), -PING_AFTER
             deadline = deadline or time.monotonic() + self.timeout
             time.sleep(random.uniform(pause / 2, pause))
             pause = min(2 * pause, 1)

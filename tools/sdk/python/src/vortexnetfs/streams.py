@@ -1,17 +1,24 @@
 """File objects and locks."""
 
+import atexit
 import contextlib
 import io
+import logging
+import os
 import queue
 import tempfile
 import threading
+import warnings
+import weakref
 
 import grpc
 
-from . import messages
+from . import closing, messages
+from .channels import CHANNELS
 from .errors import error_of, make_error
 
 PIECE, SPOOL_MEMORY = 1 << 20, 8 << 20
+WRITERS, LOG = weakref.WeakSet(), logging.getLogger(__package__)
 
 
 def upload(nodes, target, source):
@@ -106,11 +113,14 @@ class Reader(io.RawIOBase):
 
 
 class Writer(io.BufferedIOBase):
-    """Collects data, and writes them atomically in close(). An exception in a with-block discards them."""
+    """Collects data, and writes them atomically in close(), or when its last reference is dropped. An exception in a
+    with-block discards them, also if the block is that of a wrapper, such as a text file."""
 
     def __init__(self, nodes, target):
         self.name, self.info = target.path, None
         self._nodes, self._target, self._spool = nodes, target, tempfile.SpooledTemporaryFile(SPOOL_MEMORY)
+        self._process, self._failed_blocks, self._interrupted = os.getpid(), closing.failed_blocks(), False
+        WRITERS.add(self)
 
     def writable(self):
         return True
@@ -119,6 +129,9 @@ class Writer(io.BufferedIOBase):
         return self._spool.tell()
 
     def write(self, data):
+        if self._process != os.getpid():
+            raise ValueError(f"{self.name} was opened by another process")
+        self._interrupted = closing.failed_blocks() > self._failed_blocks  # a compressor may be adding its end
         try:
             return self._spool.write(data)
         except OSError:
@@ -126,10 +139,14 @@ class Writer(io.BufferedIOBase):
             raise
 
     def close(self):
+        if self.closed or self._process != os.getpid() or closing.failed_blocks() > self._failed_blocks:
+            return self._give_up("an exception has ended a with-block")
         try:
-            if not self.closed:
-                self._spool.seek(0)
-                self.info = upload(self._nodes, self._target, self._spool)
+            self._spool.seek(0)
+            self.info = upload(self._nodes, self._target, self._spool)
+        except Exception as error:
+            LOG.warning("storing %s has failed: %s", self.name, error)  # the finalizer of a wrapper hides exceptions
+            raise
         finally:
             self.discard()
 
@@ -137,11 +154,38 @@ class Writer(io.BufferedIOBase):
         super().close()
         self._spool.close()
 
-    def __exit__(self, kind, *_):
-        return self.discard() if kind else self.close()
+    def _give_up(self, reason="the file was not closed"):
+        is_lost = not self.closed and self._process == os.getpid()
+        self.discard()
+        if is_lost:
+            warnings.warn(f"{self.name} was not stored, since {reason}", RuntimeWarning, stacklevel=3)
+
+    def __exit__(self, kind, exception, _):
+        if kind is GeneratorExit:
+            return self._give_up("its generator was closed")
+        return self.discard() if closing.is_failure(exception) else self.close()
 
     def __del__(self):
-        self.discard()
+        is_complete = not self.closed and self.tell() > 0 and not self._interrupted and not closing.collects_cycles()
+        return self.close() if is_complete else self._give_up()
+
+
+@atexit.register
+def _give_up_writers():
+    """Their wrappers may still hold a part of the data."""
+    for writer in list(WRITERS):
+        writer._give_up()
+
+
+def _flush_writers():
+    """Or the child would write its copies of their buffers, too."""
+    for writer in list(WRITERS):
+        with contextlib.suppress(OSError, ValueError):
+            writer._spool.flush()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_flush_writers)
 
 
 @contextlib.contextmanager
@@ -161,12 +205,13 @@ def hold_lock(nodes, path, shared, wait):
             raise
         return requests, call
 
-    pending, responses = nodes.run(path, acquire)
-    try:
-        yield
-    finally:
-        pending.put(None)
+    with CHANNELS.in_use():
+        pending, responses = nodes.run(path, acquire)
         try:
-            next(responses, None)
-        except grpc.RpcError as failure:
-            raise make_error("expired", "the lock was lost", path) from error_of(failure, path)
+            yield
+        finally:
+            pending.put(None)
+            try:
+                next(responses, None)
+            except grpc.RpcError as failure:
+                raise make_error("expired", "the lock was lost", path) from error_of(failure, path)
