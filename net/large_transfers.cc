@@ -1,5 +1,7 @@
 #include "net/large_transfers.h"
 
+#include <algorithm>
+
 #include "base/limits.h"
 #include "base/pool.h"
 
@@ -12,11 +14,13 @@ constexpr std::size_t kSmallTransferMax = kReceiveBuffer;
 // The loop reads this much itself. If less than half of it has arrived, the link is too slow to need another thread.
 constexpr std::size_t kFirstRead = 64 * kKiB;
 
+// However little of a large frame is left, its checksums are computed on the other thread.
 Task<Result<std::size_t>> read_large(Connection& connection, MutableBytes free_space, FrameParser& parser) {
-  CO_ASSIGN_OR_RETURN(const std::size_t first, co_await connection.read_some(free_space.first(kFirstRead)));
-  if (first < kFirstRead / 2) co_return first;
+  const MutableBytes beginning = free_space.first(std::min(kFirstRead, free_space.size()));
+  CO_ASSIGN_OR_RETURN(const std::size_t first, co_await connection.read_some(beginning));
+  if (first < std::min(kFirstRead / 2, free_space.size())) co_return first;
   auto read_rest = [&connection, &parser, rest = free_space.subspan(first)] {
-    const std::size_t size = connection.read_now(rest);
+    const std::size_t size = rest.empty() ? 0 : connection.read_now(rest);
     if (size == rest.size()) parser.checksum_payload();
     return size;
   };
@@ -49,7 +53,8 @@ bool is_large_transfer(const Connection& connection, std::size_t bytes) {
 }
 
 Task<Result<std::size_t>> read_into(Connection& connection, MutableBytes free_space, FrameParser& parser) {
-  if (is_large_transfer(connection, free_space.size())) return read_large(connection, free_space, parser);
+  const std::size_t frame_bytes = std::max(free_space.size(), parser.under_way());
+  if (is_large_transfer(connection, frame_bytes)) return read_large(connection, free_space, parser);
   return connection.read_some(free_space);
 }
 

@@ -3,6 +3,7 @@
 
 #include <thread>
 
+#include "base/hash.h"
 #include "base/task_group.h"
 #include "net/messages/basic.h"
 #include "net/tls_stream.h"
@@ -20,7 +21,9 @@ class CountedEnd final : public Connection {
   explicit CountedEnd(std::unique_ptr<Connection> inner) : inner_(std::move(inner)) {}
   Task<Result<std::size_t>> read_some(MutableBytes into) override { return inner_->read_some(into); }
   Task<Status> write(std::span<const ByteView> pieces) override { return inner_->write(pieces); }
-  std::size_t read_now(MutableBytes into) override { return count(read_apart, inner_->read_now(into)); }
+  std::size_t read_now(MutableBytes into) override {
+    return into.size() <= late_bytes ? 0 : count(read_apart, inner_->read_now(into.first(into.size() - late_bytes)));
+  }
   std::size_t write_now(std::span<const ByteView> pieces) override {
     return count(written_apart, inner_->write_now(pieces));
   }
@@ -30,6 +33,7 @@ class CountedEnd final : public Connection {
   Address local() const override { return inner_->local(); }
 
   std::size_t read_apart = 0, written_apart = 0;
+  std::size_t late_bytes = 0;  // at the end of each payload: only the loop gets them
 
  private:
   std::size_t count(std::size_t& sum, std::size_t bytes) const {
@@ -134,6 +138,27 @@ Task<void> exchange_payloads(Env& env) {
   }
 }
 
+Task<void> receive_late_end(Env& env) {
+  SocketEnds sockets = co_await connect_sockets(env, false);
+  CountedEnd end(std::move(sockets[1]));
+  end.late_bytes = 100;
+  const std::vector<Buffer> payloads(1, Buffer::copy_of(test::random_bytes(4 * kMiB, 1)));
+  Status sent;
+  TaskGroup group(env.loop());
+  group.spawn(send_payloads(*sockets[0], payloads, 1, sent));
+  AdmitAll admission;
+  FrameParser parser(admission);
+  for (bool complete = false; !complete;) {
+    const auto size = co_await read_into(end, parser.free_space(), parser);
+    parser.received(size.value());
+    const std::uint64_t before = hashed_bytes().xxh3;
+    complete = parser.next().value() != nullptr;
+    EXPECT_LT(hashed_bytes().xxh3 - before, 64 * kKiB);
+  }
+  co_await group.join();
+  EXPECT(sent.ok());
+}
+
 template <bool kEncrypted>
 Task<void> close_during_transfers(Env& env) {
   const std::vector<Buffer> payloads = mixed_payloads();
@@ -158,6 +183,8 @@ TEST_CASE("other threads move large frames, in both directions at once") {
   in_real_world(exchange_payloads<false>);
   in_real_world(exchange_payloads<true>);
 }
+
+TEST_CASE("the loop does not checksum a large frame whose end it has read") { in_real_world(receive_late_end); }
 
 TEST_CASE("closing a connection ends the transfers of both ends, also those on other threads") {
   in_real_world(close_during_transfers<false>);
