@@ -263,6 +263,8 @@ class SpaceClient {
           Id owner = record.key.partition_key;  // a file with hard links, or a directory with a single part
           if (node::name_in(record.key, node::RecordKind::part))
             owner = node::decode_record<node::PartHeader>(record.value)->directory;
+          if (node::name_in(record.key, node::RecordKind::fork))  // its entries may not all have moved yet
+            owner = node::decode_record<node::PartFork>(record.value)->directory;
           if (files.contains(owner)) needed.insert(record.key.partition_key);
         }
       }
