@@ -21,6 +21,8 @@ Task<Status> write_new_file(Disk& disk, std::string path, ByteView content) {
 }
 }  // namespace
 
+Task<void> File::preallocate(std::uint64_t) { co_return; }
+
 Task<Status> File::write_durable(std::uint64_t offset, std::span<const ByteView> pieces) {
   CO_RETURN_IF_ERROR(co_await write_at(offset, pieces));
   auto synced = co_await sync();

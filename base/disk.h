@@ -42,6 +42,9 @@ class File {
   virtual Task<Status> write_durable(std::uint64_t offset, std::span<const ByteView> pieces);
   // Reserves space. The file grows as needed; the new range reads as zeros.
   virtual Task<Status> allocate(std::uint64_t offset, std::uint64_t length) = 0;
+  // Asks the file system to set the space up to `end` aside in one piece, without a change of the size. With an `end`
+  // within the file, it takes all such space back. No write may be in progress.
+  virtual Task<void> preallocate(std::uint64_t end);
   virtual Task<Status> truncate(std::uint64_t size) = 0;
   virtual Task<Result<std::uint64_t>> size() = 0;
 };

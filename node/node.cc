@@ -175,8 +175,11 @@ Task<Status> Node::Parts::open_chunks() {
   std::uint64_t size = chunk_disk().space().total;
   if (options.capacity > 0) size = std::min(size, options.capacity);
   chunk_options.segment_bytes = std::clamp(size / kSegmentsMin, kSegmentBytesMin, chunk_options.segment_bytes);
-  // Several writers would interleave the chunks of a file, and a hard disk would seek between them.
-  if (options.location.disk_class == "hdd") chunk_options.writers = 1;
+  // A hard disk would seek between the chunks of a file if several writers or the file system scattered them.
+  if (options.location.disk_class == "hdd") {
+    chunk_options.writers = 1;
+    chunk_options.preallocates = true;
+  }
   chunk_options.index_bytes_max = options.metadata_memory;
   chunk_options.matches_id = is_chunk;
   chunk_options.on_damage = [this](const wal::values::Damage& damage) {

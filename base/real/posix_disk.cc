@@ -199,6 +199,12 @@ class PosixFile final : public File {
     });
   }
 
+  Task<void> preallocate(std::uint64_t end) override {
+    if (opened_.device || opened_.in_memory) co_return;
+    auto call = [this, end] { return preallocate_now(static_cast<off_t>(end)); };
+    (void)co_await disk_.workers_.run(call);
+  }
+
   Task<Status> truncate(std::uint64_t size) override {
     return disk_.workers_.run([this, size] {
       return ::ftruncate(descriptor_, static_cast<off_t>(size)) == 0 ? Status() : failure("truncate");
@@ -293,6 +299,14 @@ class PosixFile final : public File {
       ::sync_file_range(descriptor_, static_cast<off_t>(offset - bytes), static_cast<off_t>(bytes),
                         SYNC_FILE_RANGE_WRITE);
     return Status();
+  }
+
+  // Returns false if the file system has refused.
+  bool preallocate_now(off_t end) const {
+    struct stat status;
+    if (::fstat(descriptor_, &status) != 0) return false;
+    if (end <= status.st_size) return ::ftruncate(descriptor_, status.st_size) == 0;
+    return ::fallocate(descriptor_, FALLOC_FL_KEEP_SIZE, status.st_size, end - status.st_size) == 0;
   }
 
   Status sync_now() const { return ::fdatasync(descriptor_) == 0 ? Status() : failure("sync"); }

@@ -1,5 +1,6 @@
 #include "wal/value_store/appender.h"
 
+#include <algorithm>
 #include <limits>
 
 #include "wal/value_store/core.h"
@@ -12,6 +13,9 @@ constexpr std::uint8_t kPadding[kRecordAlignment] = {};
 constexpr std::size_t kCopyBytes = 1024;
 // Maximum number of buffers in one write (IOV_MAX is 1024).
 constexpr std::size_t kPiecesMax = 1000;
+// Space is set aside for batches of at least this fraction of a segment: at most this multiple of what the store has,
+// and at most this fraction of the free space.
+constexpr std::uint64_t kLargeBatchShare = 256, kPreallocatedPerStored = 4, kPreallocatedShare = 16;
 
 // The buffers of a batch: headers and small values are gathered in one block; large values are written from where they
 // are.
@@ -100,6 +104,24 @@ void SegmentWriter::seal() {
   segment_.reset();
 }
 
+Task<void> SegmentWriter::preallocate(const Segment& segment, std::uint64_t batch_bytes) {
+  const std::uint64_t full = core_.options.segment_bytes, needed = segment.end + batch_bytes;
+  if (!preallocates_ || needed <= preallocated_end_ || needed >= full || batch_bytes < full / kLargeBatchShare)
+    co_return;
+  const std::uint64_t stored = core_.catalog.stored_bytes() + batch_bytes;
+  const std::uint64_t ahead = std::min(kPreallocatedPerStored * stored, full - needed);
+  if (core_.space.scarce() || ahead > core_.space.left() / kPreallocatedShare) co_return;
+  const std::shared_ptr<File> file = segment.file;
+  preallocated_ = file;
+  preallocated_end_ = needed + ahead;
+  co_await file->preallocate(preallocated_end_);
+}
+
+Task<void> SegmentWriter::end_preallocation() {
+  preallocated_end_ = 0;
+  if (const auto file = std::exchange(preallocated_, {}).lock()) co_await file->preallocate(0);
+}
+
 Task<Status> SegmentWriter::undo_write(std::shared_ptr<Segment> segment, bool file_is_new) {
   if (file_is_new) {
     CO_RETURN_IF_ERROR(co_await core_.env.disk().remove(segment->path));
@@ -115,7 +137,10 @@ Task<Status> SegmentWriter::undo_write(std::shared_ptr<Segment> segment, bool fi
 Task<Status> SegmentWriter::write(std::span<PendingRecord* const> batch) {
   writing_ = true;
   Status status;
-  if (!segment_) status = co_await open_segment();
+  if (!segment_) {
+    co_await end_preallocation();
+    status = co_await open_segment();
+  }
   bool seal_now = false;
   if (status.ok()) {
     auto segment = segment_;
@@ -143,6 +168,7 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
   BatchLayout layout(batch, *segment, std::move(segment_header), core_.options.cipher);
   CHECK(layout.pieces().size() <= kPiecesMax && begin + layout.bytes() <= kSegmentBytesMax);
   auto file = segment->file;
+  co_await preallocate(*segment, layout.bytes());
   Status written = co_await file->write_at(begin, layout.pieces());
   if (!written.ok()) {
     Status undone = co_await undo_write(segment, first);
@@ -153,6 +179,7 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
     co_return written;
   }
   core_.catalog.grow(*segment, begin + layout.bytes());
+  if (segment->end >= preallocated_end_) preallocated_.reset();
   for (PendingRecord* record : batch) {
     core_.catalog.apply(record->header, *segment, at);
     at += record->header.record_bytes();
@@ -170,7 +197,7 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
 
 Appender::Appender(StoreCore& core) : work_(core.env.loop()), group_(core.env.loop()) {
   for (unsigned i = 0; i < std::max(1u, core.options.writers); ++i) {
-    writers_.push_back(std::make_unique<SegmentWriter>(core));
+    writers_.push_back(std::make_unique<SegmentWriter>(core, core.options.preallocates));
     group_.spawn(run(*writers_.back()));
   }
 }
@@ -218,6 +245,7 @@ Task<void> Appender::run(SegmentWriter& writer) {
     if (quick) --quick_;
     for (PendingRecord* record : batch) record->outcome.set(status);
   }
+  co_await writer.end_preallocation();
   writer.seal();
 }
 

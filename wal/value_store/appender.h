@@ -28,20 +28,27 @@ struct PendingRecord {
 // Appends batches to its segment, one at a time, and opens a new segment when it is full.
 class SegmentWriter {
  public:
-  explicit SegmentWriter(StoreCore& core) : core_(core) {}
+  explicit SegmentWriter(StoreCore& core, bool preallocates = false) : core_(core), preallocates_(preallocates) {}
   // Writes all records or none, and updates the catalog. After an error the segment is truncated to its previous
   // length, so that no failed record appears after a restart.
   Task<Status> write(std::span<PendingRecord* const> batch);
   // Makes the segment immutable, after the current write.
   void seal();
+  // Returns the space that was set aside for a segment and not used. No write may be in progress.
+  Task<void> end_preallocation();
 
  private:
+  Task<void> preallocate(const Segment& segment, std::uint64_t batch_bytes);
   Task<Status> open_segment();
   Task<Status> write_to(std::shared_ptr<Segment> segment, std::span<PendingRecord* const> batch);
   Task<Status> undo_write(std::shared_ptr<Segment> segment, bool file_is_new);
 
   StoreCore& core_;
+  const bool preallocates_;
   std::shared_ptr<Segment> segment_;
+  // The latest segment, if it has space beyond its end. Holding it would keep all its space when it is deleted.
+  std::weak_ptr<File> preallocated_;
+  std::uint64_t preallocated_end_ = 0;
   bool writing_ = false, seal_wanted_ = false;
 };
 

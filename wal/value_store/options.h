@@ -35,6 +35,8 @@ struct ValueStoreOptions {
   std::uint64_t segment_bytes = 256 * kMiB;
   // Number of segments that are written concurrently.
   unsigned writers = 4;
+  // While the disk has plenty of space, some is set aside for the segments that get large values.
+  bool preallocates = false;
   // Puts fail when less free disk space than this would remain, so that erasing, reclaiming and opening still work.
   std::uint64_t reserve_bytes = 256 * kMiB;
   // Returns free space that others will need soon: puts leave it as well. May be empty.

@@ -334,8 +334,9 @@ Task<Status> Recovery::raise_epoch() {
 Task<Status> Recovery::make_durable() {
   for (auto& segment : core_.catalog.segments()) {
     if (segment->sealed) continue;
+    CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core_.files.open(segment));
+    co_await file->preallocate(0);
     if (segment->end > kSegmentHeaderBytes) {
-      CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core_.files.open(segment));
       CO_RETURN_IF_ERROR(co_await rewrite_tail(segment, file));
       Status synced = co_await file->sync();
       if (!synced.ok()) {

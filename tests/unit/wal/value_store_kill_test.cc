@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -8,6 +9,7 @@
 #include <filesystem>
 
 #include "base/real/runner.h"
+#include "tests/unit/base/real_world.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/value_store_model.h"
 #include "tests/unit/wal/value_store_rig.h"
@@ -26,6 +28,7 @@ ValueStoreOptions busy_options(sim::Dice& dice) {
   options.checkpoint_records_min = 100 + dice.below(500);
   options.checkpoint_bytes_min = kMiB;
   options.reserve_bytes = kMiB;
+  options.preallocates = true;
   return options;
 }
 
@@ -96,7 +99,48 @@ void follow(ValueModel& model, pid_t pid, int pipe, Duration life) {
     rest.erase(rest.begin(), rest.begin() + static_cast<std::ptrdiff_t>(used));
   }
 }
+
+std::uint64_t space_beyond_end(const std::string& path) {
+  struct stat status;
+  REQUIRE(::stat(path.c_str(), &status) == 0);
+  return static_cast<std::uint64_t>(std::max<off_t>(status.st_blocks * 512 - status.st_size, 0));
+}
+
+Task<void> preallocate_and_stop(Env& env) {
+  const TestDirectory directory("/var/tmp");
+  const std::string first = directory / segment_name(1), second = directory / segment_name(2);
+  ValueStoreOptions options;
+  options.segment_bytes = 16 * kMiB;
+  options.writers = 1;
+  options.preallocates = true;
+  options.background = false;
+  auto store = (co_await ValueStore::open(env, directory.path(), options)).value();
+  for (const std::size_t size : {kKiB, kMiB, kMiB, kMiB}) {
+    const auto put = co_await store->put(env.random().id(), Buffer::copy_of(ByteVector(size, 1)), 0);
+    EXPECT(put.ok());
+    const bool sealed = std::filesystem::exists(second);
+    EXPECT_EQ(space_beyond_end(first) > kMiB, size == kMiB && !sealed);
+    if (std::filesystem::file_size(first) > 2 * kMiB) store->seal_segments();
+  }
+  EXPECT_GT(space_beyond_end(second), 4 * kMiB);
+  const TestDirectory crashed("/var/tmp");
+  std::filesystem::copy(directory.path(), crashed.path(), std::filesystem::copy_options::recursive);
+  Status stopped = co_await store->stop();
+  EXPECT_LT(space_beyond_end(second), kMiB);
+  const std::string left = crashed / segment_name(2);
+  const auto file = co_await env.disk().open(left, OpenOptions());
+  co_await file.value()->preallocate(8 * kMiB);
+  EXPECT_GT(space_beyond_end(left), kMiB);
+  store = (co_await ValueStore::open(env, crashed.path(), options)).value();
+  EXPECT_LT(space_beyond_end(left), kMiB);
+  if (stopped.ok()) stopped = co_await store->stop();
+  EXPECT(stopped.ok());
+}
 }  // namespace
+
+TEST_CASE("segments are preallocated for large values, and what is left of that returns") {
+  in_real_world(preallocate_and_stop);
+}
 
 TEST_CASE("a process killed at random moments loses no acknowledged value on a real file system") {
   const char* wanted = std::getenv("VORTEX_KILLS");
