@@ -8,9 +8,12 @@
 
 namespace vnetfs {
 
+// Dozens of requests end with one commit, and each has some 80 KiB of frames.
+const std::size_t kUnusedFrameBytesMax = 4 << 20;
+
 namespace {
 
-constexpr std::size_t kFrameStep = 64, kFrameClasses = 256;
+constexpr std::size_t kFrameStep = 64, kFrameClasses = 512;
 
 struct UnusedFrame {
   UnusedFrame* next;
@@ -23,15 +26,10 @@ struct FramePool {
 };
 constinit thread_local FramePool frame_pool;
 
-void release_unused_frames() {
-  for (UnusedFrame*& first : frame_pool.unused)
-    while (first != nullptr) ::operator delete(std::exchange(first, first->next));
-}
-
 struct FramePoolOwner {
   FramePoolOwner() { frame_pool.room = kUnusedFrameBytesMax; }
   ~FramePoolOwner() {
-    release_unused_frames();
+    free_unused_frames();
     frame_pool.room = 0;
   }
 };
@@ -46,14 +44,12 @@ void* allocate_frame(std::size_t size) {
   if (!is_pooled(steps)) return ::operator new(size);
   if (UnusedFrame*& first = frame_pool.unused[steps]; first != nullptr) {
     frame_pool.room += steps * kFrameStep;
+    __builtin_prefetch(first->next, 1);
     return std::exchange(first, first->next);
   }
   thread_local const FramePoolOwner owner;
   // The pool is full of frames for other work than the present one.
-  if (frame_pool.room > 0 && frame_pool.room <= kFrameClasses * kFrameStep) {
-    release_unused_frames();
-    frame_pool.room = kUnusedFrameBytesMax;
-  }
+  if (frame_pool.room > 0 && frame_pool.room <= kFrameClasses * kFrameStep) free_unused_frames();
   return ::operator new(steps * kFrameStep);
 }
 
@@ -62,6 +58,12 @@ void free_frame(void* frame, std::size_t size) {
   if (!is_pooled(steps) || frame_pool.room <= steps * kFrameStep) return ::operator delete(frame);
   frame_pool.room -= steps * kFrameStep;
   frame_pool.unused[steps] = new (frame) UnusedFrame{frame_pool.unused[steps]};
+}
+
+void free_unused_frames() {
+  for (UnusedFrame*& first : frame_pool.unused)
+    while (first != nullptr) ::operator delete(std::exchange(first, first->next));
+  if (frame_pool.room > 0) frame_pool.room = kUnusedFrameBytesMax;
 }
 
 }  // namespace vnetfs

@@ -7,10 +7,12 @@
 namespace vnetfs {
 
 // The limit for the unused frames of a thread.
-inline constexpr std::size_t kUnusedFrameBytesMax = 512 << 10;
+extern const std::size_t kUnusedFrameBytesMax;
 
 // Free a frame with the size that it was allocated with.
 void* allocate_frame(std::size_t size);
 void free_frame(void* frame, std::size_t size);
+// Releases those of the calling thread.
+void free_unused_frames();
 
 }  // namespace vnetfs

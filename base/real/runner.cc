@@ -7,19 +7,21 @@
 #include <utility>
 
 #include "base/block_allocator.h"
+#include "base/frame_pool.h"
 #include "base/real/signals.h"
 #include "base/task_group.h"
 
 namespace vnetfs {
 
 namespace {
-// The time for which unused memory blocks are kept. Shorter if a process has several runners.
+// The time for which unused memory blocks and frames are kept. Shorter if a process has several runners.
 constexpr Duration kBlocksKept = seconds(10);
 
 Task<void> keep_memory_small(Env& env) {
   Status slept = co_await routine_pause(env, kBlocksKept);
   while (slept.ok()) {
     free_unused_blocks();
+    free_unused_frames();
     slept = co_await routine_pause(env, kBlocksKept);
   }
 }
