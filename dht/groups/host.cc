@@ -28,6 +28,8 @@ namespace {
 constexpr std::size_t kBatchSpare = 4 * kKiB;
 // How many rewrites of the largest state may run at once.
 constexpr std::size_t kRewritesAtOnce = 2;
+// While the work that is ready keeps adding proposals, a round waits up to so long to log and send them together.
+constexpr Duration kRoundDelayMax = milliseconds(4);
 constexpr Duration kHousekeepingPeriod = milliseconds(500);
 // While writes wait for space in the log.
 constexpr Duration kCongestedPeriod = milliseconds(50);
@@ -158,6 +160,7 @@ class Host::Impl final : public GroupContext {
   Task<Result<net::ReadReplicaResponse>> read_replica(net::ReadReplicaRequest request);
 
   std::size_t backlog_bytes_ = kBacklogBytes;
+  std::size_t new_proposals_ = 0;  // since run() has last looked
   TaskGroup tasks_{env.loop()};
 };
 
@@ -223,6 +226,8 @@ Task<void> Host::Impl::run() {
       const bool woken = co_await scheduler.wait();
       if (!woken) break;
     }
+    const Instant latest = env.now() + kRoundDelayMax;
+    while (std::exchange(new_proposals_, 0) > 1 && env.now() < latest) co_await yield(env.loop());
     scheduler.run_round(env.now());
     transport.flush();
     scheduler.end_round();
@@ -296,6 +301,7 @@ Task<Result<ByteVector>> Host::Impl::propose(GroupId id, ByteVector command, Ins
   if (group->raft().is_leader() && !recovery.may_serve(*group))
     co_return Error(Code::busy, kOutOfContact).with_retry_after(kOutOfContactRetryMs);
   CO_ASSIGN_OR_RETURN(Index index, group->propose(std::move(command), proposal));
+  ++new_proposals_;
   if (!proposal.result) {
     bool woken = co_await proposal.wait_point.wait();
     if (!woken && !proposal.result) {

@@ -1,5 +1,6 @@
 // The host of Raft groups, with real logs and connections in the simulated world.
 #include "base/endian.h"
+#include "base/yield.h"
 #include "tests/scenarios/raft_node.h"
 #include "tests/sim/drive.h"
 #include "tests/unit/test.h"
@@ -305,6 +306,30 @@ TEST_CASE("a node with many writes is not considered idle") {
     }
   }
   EXPECT_LT(counted(rig, 1, "vortex_raft_checkpoints_total"), before + commands / 10);
+}
+
+TEST_CASE("proposals that keep coming without a pause are sent together") {
+  GroupRig rig(1);
+  rig.grow();
+  for (int i = 0; i < 3; ++i) REQUIRE(rig.propose(1).ok());
+  auto body = [](Env& env, groups::Host& host, GroupModel& model) -> Task<Status> {
+    auto propose = [](groups::Host& to, std::uint64_t command, Instant deadline) -> Task<void> {
+      ByteVector bytes(8);
+      store_le(bytes.data(), command);
+      const auto answer = co_await to.propose(kGroup, std::move(bytes), deadline);
+      EXPECT(answer.ok());
+    };
+    TaskGroup clients(env.loop());
+    for (int turn = 0; turn < 20; ++turn) {
+      for (int i = 0; i < 3; ++i) clients.spawn(propose(host, model.new_command(), env.now() + seconds(5)));
+      co_await yield(env.loop());
+    }
+    co_await clients.join();
+    co_return Status();
+  };
+  const std::uint64_t before = counted(rig, 1, "vortex_raft_frames_sent_total");
+  REQUIRE(rig.world.run(rig.world.machine(1), body, *rig.host(1), rig.shared.model(kGroup)).ok());
+  EXPECT_LE(counted(rig, 1, "vortex_raft_frames_sent_total") - before, 8u);
 }
 
 TEST_CASE("a damaged part of the log does not prevent other groups from writing, and stays damaged") {
