@@ -16,6 +16,8 @@ constexpr std::size_t kPiecesMax = 1000;
 // Space is set aside for batches of at least this fraction of a segment: at most this multiple of what the store has,
 // and at most this fraction of the free space.
 constexpr std::uint64_t kLargeBatchShare = 256, kPreallocatedPerStored = 4, kPreallocatedShare = 16;
+// After the last such batch. The space counts as used meanwhile, and others may need it.
+constexpr Duration kPreallocatedFor = seconds(3);
 
 // The buffers of a batch: headers and small values are gathered in one block; large values are written from where they
 // are.
@@ -106,19 +108,21 @@ void SegmentWriter::seal() {
 
 Task<void> SegmentWriter::preallocate(const Segment& segment, std::uint64_t batch_bytes) {
   const std::uint64_t full = core_.options.segment_bytes, needed = segment.end + batch_bytes;
-  if (!preallocates_ || needed <= preallocated_end_ || needed >= full || batch_bytes < full / kLargeBatchShare)
-    co_return;
+  if (needed <= preallocated_end_ || needed >= full) co_return;
   const std::uint64_t stored = core_.catalog.stored_bytes() + batch_bytes;
   const std::uint64_t ahead = std::min(kPreallocatedPerStored * stored, full - needed);
-  if (core_.space.scarce() || ahead > core_.space.left() / kPreallocatedShare) co_return;
+  // Also if it is refused, so that the disk is not asked for each batch.
+  preallocated_end_ = needed + ahead;
+  const Status known = co_await core_.space.refresh();
+  if (!known.ok() || core_.space.scarce() || ahead > core_.space.left() / kPreallocatedShare) co_return;
   const std::shared_ptr<File> file = segment.file;
   preallocated_ = file;
-  preallocated_end_ = needed + ahead;
   co_await file->preallocate(preallocated_end_);
 }
 
 Task<void> SegmentWriter::end_preallocation() {
   preallocated_end_ = 0;
+  preallocation_expires_.reset();
   if (const auto file = std::exchange(preallocated_, {}).lock()) co_await file->preallocate(0);
 }
 
@@ -168,8 +172,10 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
   BatchLayout layout(batch, *segment, std::move(segment_header), core_.options.cipher);
   CHECK(layout.pieces().size() <= kPiecesMax && begin + layout.bytes() <= kSegmentBytesMax);
   auto file = segment->file;
-  co_await preallocate(*segment, layout.bytes());
+  const bool streams = preallocates_ && layout.bytes() >= core_.options.segment_bytes / kLargeBatchShare;
+  if (streams) co_await preallocate(*segment, layout.bytes());
   Status written = co_await file->write_at(begin, layout.pieces());
+  if (streams) preallocation_expires_ = core_.env.now() + kPreallocatedFor;
   if (!written.ok()) {
     Status undone = co_await undo_write(segment, first);
     // If the write cannot be undone, memory and disk disagree.
@@ -179,7 +185,6 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
     co_return written;
   }
   core_.catalog.grow(*segment, begin + layout.bytes());
-  if (segment->end >= preallocated_end_) preallocated_.reset();
   for (PendingRecord* record : batch) {
     core_.catalog.apply(record->header, *segment, at);
     at += record->header.record_bytes();
@@ -195,7 +200,7 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
 
 // --- Appender ---
 
-Appender::Appender(StoreCore& core) : work_(core.env.loop()), group_(core.env.loop()) {
+Appender::Appender(StoreCore& core) : env_(core.env), work_(core.env.loop()), group_(core.env.loop()) {
   for (unsigned i = 0; i < std::max(1u, core.options.writers); ++i) {
     writers_.push_back(std::make_unique<SegmentWriter>(core, core.options.preallocates));
     group_.spawn(run(*writers_.back()));
@@ -228,10 +233,17 @@ std::vector<PendingRecord*> Appender::take() {
 
 Task<void> Appender::run(SegmentWriter& writer) {
   while (!stopping_) {
+    const std::optional<Instant> expires = writer.preallocation_expires();
+    if (expires && env_.now() >= *expires) {
+      co_await writer.end_preallocation();
+      continue;
+    }
     if (queue_.empty()) {
+      const TimerId timer = expires ? env_.clock().call_at(*expires, [this] { work_.notify_all(); }) : kNoTimer;
       ++idle_;
       bool woken = co_await work_.wait();
       --idle_;
+      if (expires) env_.clock().cancel(timer);
       if (!woken) break;
       continue;
     }

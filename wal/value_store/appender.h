@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/env.h"
@@ -36,6 +37,8 @@ class SegmentWriter {
   void seal();
   // Returns the space that was set aside for a segment and not used. No write may be in progress.
   Task<void> end_preallocation();
+  // When that is due, unless more large values come.
+  std::optional<Instant> preallocation_expires() const { return preallocation_expires_; }
 
  private:
   Task<void> preallocate(const Segment& segment, std::uint64_t batch_bytes);
@@ -46,9 +49,10 @@ class SegmentWriter {
   StoreCore& core_;
   const bool preallocates_;
   std::shared_ptr<Segment> segment_;
-  // The latest segment, if it has space beyond its end. Holding it would keep all its space when it is deleted.
+  // The latest segment, if it was preallocated. Holding it would keep all its space when it is deleted.
   std::weak_ptr<File> preallocated_;
   std::uint64_t preallocated_end_ = 0;
+  std::optional<Instant> preallocation_expires_;
   bool writing_ = false, seal_wanted_ = false;
 };
 
@@ -70,6 +74,7 @@ class Appender {
   Task<void> run(SegmentWriter& writer);
   std::vector<PendingRecord*> take();
 
+  Env& env_;
   std::deque<PendingRecord*> queue_;
   std::size_t queued_bytes_ = 0;
   std::size_t idle_ = 0;   // waiting writers

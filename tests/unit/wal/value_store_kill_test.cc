@@ -133,6 +133,10 @@ Task<void> preallocate_and_stop(Env& env) {
   EXPECT_GT(space_beyond_end(left), kMiB);
   store = (co_await ValueStore::open(env, crashed.path(), options)).value();
   EXPECT_LT(space_beyond_end(left), kMiB);
+  const auto put = co_await store->put(env.random().id(), Buffer::copy_of(ByteVector(kMiB, 1)), 0);
+  EXPECT(put.ok());
+  while (stopped.ok() && space_beyond_end(crashed / segment_name(3)) > kMiB)
+    stopped = co_await sleep_for(env, milliseconds(50));
   if (stopped.ok()) stopped = co_await store->stop();
   EXPECT(stopped.ok());
 }
