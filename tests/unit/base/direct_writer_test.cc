@@ -1,7 +1,10 @@
 #include "base/real/direct_writer.h"
 
+#include <fcntl.h>
 #include <linux/magic.h>
+#include <sys/mman.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -19,6 +22,20 @@ bool bypasses_cache(const std::string& path) {
   struct statfs system;
   return ::statfs(path.c_str(), &system) == 0 &&
          (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC);
+}
+
+// Trying to read them would not tell: that starts the disk, which may be done before the call returns.
+std::size_t cached_bytes(const std::string& path, std::size_t begin, std::size_t end) {
+  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  void* const mapped = ::mmap(nullptr, end, PROT_READ, MAP_SHARED, descriptor, 0);
+  ::close(descriptor);
+  REQUIRE(mapped != MAP_FAILED);
+  ByteVector pages((end + page - 1) / page);
+  REQUIRE(::mincore(mapped, end, pages.data()) == 0);
+  ::munmap(mapped, end);
+  auto is_cached = [](std::uint8_t state) { return (state & 1) != 0; };
+  return page * static_cast<std::size_t>(std::ranges::count_if(ByteView(pages).subspan(begin / page), is_cached));
 }
 
 Task<void> append_streamed(Env& env) {
@@ -41,12 +58,13 @@ Task<void> append_streamed(Env& env) {
     if (bypasses_cache(directory.path())) EXPECT(file.read_cached(offset, header).ok());
   }
   ByteVector got(expected.size() + 1);
-  if (bypasses_cache(directory.path()))
-    EXPECT(file.read_cached(expected.size() - kMiB / 2, MutableBytes(got).first(kMiB / 4)).is(Code::busy));
+  const std::size_t begin = expected.size() - kMiB / 2, end = begin + kMiB / 4;
+  if (bypasses_cache(directory.path())) EXPECT_EQ(cached_bytes(directory / "streamed", begin, end), 0u);
   const Result<std::size_t> size = co_await file.read_at(0, got);
   REQUIRE(size.ok());
   got.resize(*size);
   EXPECT(equal(got, expected));
+  EXPECT_GT(cached_bytes(directory / "streamed", begin, end), 0u);
 }
 
 }  // namespace
