@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/endian.h"
 #include "base/hash.h"
+#include "base/limits.h"
 
 namespace vnetfs {
 
@@ -73,7 +74,12 @@ Buffer Buffer::slice(std::size_t offset, std::size_t length) const {
 std::vector<std::uint64_t> Buffer::block_checksums() const { return checksums_ ? *checksums_ : xxh3_of_blocks(view()); }
 
 void Buffer::keep_block_checksums() {
-  if (!checksums_) checksums_ = std::make_shared<const std::vector<std::uint64_t>>(xxh3_of_blocks(view()));
+  if (!checksums_) keep_block_checksums(xxh3_of_blocks(view()));
+}
+
+void Buffer::keep_block_checksums(std::vector<std::uint64_t> checksums) {
+  CHECK(checksums.size() == (size_ + kChunkCheckBlock - 1) / kChunkCheckBlock);
+  checksums_ = std::make_shared<const std::vector<std::uint64_t>>(std::move(checksums));
 }
 
 }  // namespace vnetfs

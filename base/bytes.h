@@ -55,6 +55,8 @@ class Buffer {
   std::vector<std::uint64_t> block_checksums() const;
   // Computes them once for this buffer and all later copies of it; slices do not inherit them.
   void keep_block_checksums();
+  // For a writer that has computed them while it filled the buffer.
+  void keep_block_checksums(std::vector<std::uint64_t> checksums);
 
  private:
   std::shared_ptr<std::uint8_t> block_;

@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "base/check.h"
+#include "base/endian.h"
 #include "base/limits.h"
 #include "base/stitched_blocks.h"
 #include "base/xxh3_avx2.h"
@@ -37,6 +38,12 @@ std::vector<std::uint64_t> xxh3_of_blocks(ByteView bytes) {
   for (; !bytes.empty(); bytes = bytes.subspan(std::min(bytes.size(), kChunkCheckBlock)))
     checksums.push_back(xxh3(bytes.first(std::min(bytes.size(), kChunkCheckBlock))));
   return checksums;
+}
+
+std::uint64_t xxh3_of_checksums(std::vector<std::uint64_t> checksums) {
+  auto* bytes = reinterpret_cast<std::uint8_t*>(checksums.data());
+  for (std::size_t i = 0; i < checksums.size(); ++i) store_le(bytes + i * sizeof checksums[i], checksums[i]);
+  return xxh3(ByteView(bytes, std::span(checksums).size_bytes()));
 }
 
 // The successors of these functions hide the state that stitching needs, and allocate memory for each message.

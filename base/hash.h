@@ -18,6 +18,8 @@ std::uint64_t xxh3(ByteView bytes);
 std::uint64_t xxh3(ByteView bytes, std::uint64_t seed);
 // One checksum for every kChunkCheckBlock bytes.
 std::vector<std::uint64_t> xxh3_of_blocks(ByteView bytes);
+// Of the checksums in little-endian order.
+std::uint64_t xxh3_of_checksums(std::vector<std::uint64_t> checksums);
 
 Id sha256(ByteView bytes);
 // HMAC-SHA-256.

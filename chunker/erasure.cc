@@ -74,16 +74,9 @@ ErasureCode::ErasureCode(CodePolicy policy) : policy_(policy) {
   tables_ = galois::product_tables(std::span(matrix_).subspan(k * k));
 }
 
-void ErasureCode::encode(ByteView data, std::span<const MutableBytes> parity) const {
-  std::size_t full = shard_size(data.size());
-  CHECK(parity.size() == policy_.parity && data.size() <= kChunkStoredMax);
-  for (MutableBytes out : parity) CHECK(out.size() == full);
-  std::array<ByteView, kShardsMax> shards;
-  for (int i = 0; i < policy_.data; ++i) {
-    std::size_t begin = std::min(full * static_cast<std::size_t>(i), data.size());
-    shards[static_cast<std::size_t>(i)] = data.subspan(begin, shard_size(data.size(), i));
-  }
-  multiply_ragged(std::span(shards).first(policy_.data), parity, tables_);
+void ErasureCode::encode(std::span<const ByteView> data, std::span<const MutableBytes> parity) const {
+  CHECK(data.size() == policy_.data && parity.size() == policy_.parity);
+  multiply_ragged(data, parity, tables_);
 }
 
 std::vector<std::uint8_t> ErasureCode::coefficients(std::span<const int> source_indexes,

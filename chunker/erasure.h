@@ -33,8 +33,9 @@ class ErasureCode {
   std::size_t shard_size(std::size_t data_size) const { return shard_data_size(policy_, data_size); }
   std::size_t shard_size(std::size_t data_size, int index) const { return shard_data_size(policy_, data_size, index); }
 
-  // Each parity buffer has shard_size(data.size()) bytes.
-  void encode(ByteView data, std::span<const MutableBytes> parity) const;
+  // Computes a range of columns of all parity shards from that of all data shards. Spans of data may be shorter only
+  // where their shard ends.
+  void encode(std::span<const ByteView> data, std::span<const MutableBytes> parity) const;
 
   // Restores the shards `wanted` (at most as many as there are parity shards) from k others. All spans cover the same
   // range of columns; `sources[i]` belongs to shard `source_indexes[i]`. Spans may be shorter only where their shard

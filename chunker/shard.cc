@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/limits.h"
 #include "chunker/unpack.h"
 
 namespace vnetfs::chunker {
@@ -33,6 +34,28 @@ Error too_few(CodePolicy code, std::size_t there) {
 
 std::uint32_t header_checksum(ByteView header) {
   return static_cast<std::uint32_t>(xxh3(header.first(kShardChecksumAt)));
+}
+
+// Short or empty where the shard ends.
+template <typename Byte>
+std::span<Byte> block_at(std::span<Byte> shard, std::size_t begin) {
+  shard = shard.subspan(std::min(begin, shard.size()));
+  return shard.first(std::min(shard.size(), kChunkCheckBlock));
+}
+
+// Writes the block of each shard that begins at this offset, except for the headers.
+void fill_blocks(const ErasureCode& coder, ByteView stored, std::size_t begin, std::span<Buffer> shards) {
+  const std::size_t k = coder.policy().data, skipped = begin == 0 ? kHeaderSize : 0;
+  const std::size_t full = coder.shard_size(stored.size()), column = begin + skipped - kHeaderSize;
+  std::array<MutableBytes, kShardsMax> blocks;
+  std::array<ByteView, kShardsMax> data;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    blocks[i] = block_at(shards[i].writable(), begin).subspan(skipped);
+    if (i >= k || blocks[i].empty()) continue;
+    std::ranges::copy(stored.subspan(i * full + column, blocks[i].size()), blocks[i].begin());
+    data[i] = blocks[i];
+  }
+  coder.encode(std::span(data).first(k), std::span(blocks).subspan(k, shards.size() - k));
 }
 
 struct IntactShard {
@@ -107,32 +130,39 @@ Result<ShardHeader> decode_shard_header(ByteView bytes) {
   return ShardHeader(*fields);
 }
 
-Result<ShardHeader> check_shard(ByteView shard) {
+std::uint64_t shard_checksum(ByteView shard, std::vector<std::uint64_t> block_checksums) {
+  if (block_checksums.empty()) block_checksums = xxh3_of_blocks(shard);
+  block_checksums.front() = xxh3(block_at(shard, 0).subspan(kHeaderSize));
+  return xxh3_of_checksums(std::move(block_checksums));
+}
+
+Result<ShardHeader> check_shard(ByteView shard, std::vector<std::uint64_t> block_checksums) {
   ASSIGN_OR_RETURN(const ShardHeader header, decode_shard_header(shard));
   if (shard.size() != header.layout.shard_size(header.index)) return bad_shard("wrong size");
-  if (xxh3(shard.subspan(kHeaderSize)) != header.checksum) return bad_shard("wrong checksum");
+  if (shard_checksum(shard, std::move(block_checksums)) != header.checksum) return bad_shard("wrong checksum");
   return header;
 }
 
+// One block of all shards after the other, so that each byte is copied, coded and hashed while it is in the processor's
+// cache.
 std::vector<Buffer> make_shards(CodePolicy code, const ChunkId& chunk, ByteView stored) {
   ShardHeader header{
       .layout = layout_of(code, stored), .chunk = chunk, .plain_size = decode_header(stored)->plain_size};
   std::vector<Buffer> shards;
-  std::vector<MutableBytes> data;
-  for (int i = 0; i < code.shards(); ++i) {
-    shards.push_back(Buffer::allocate(header.layout.shard_size(i)));
-    data.push_back(shards.back().writable().subspan(kHeaderSize));
+  for (int i = 0; i < code.shards(); ++i) shards.push_back(Buffer::allocate(header.layout.shard_size(i)));
+  const ErasureCode coder(code);
+  std::vector<std::vector<std::uint64_t>> checksums(shards.size(), std::vector<std::uint64_t>(1));
+  for (std::size_t begin = 0; begin < shards.back().size(); begin += kChunkCheckBlock) {
+    fill_blocks(coder, stored, begin, shards);
+    for (std::size_t i = 0; i < shards.size(); ++i)
+      if (begin > 0 && begin < shards[i].size()) checksums[i].push_back(xxh3(block_at(shards[i].view(), begin)));
   }
-  ErasureCode(code).encode(stored, std::span(data).subspan(code.data));
-  for (; header.index < code.shards(); ++header.index) {
-    const MutableBytes out = data[header.index];
-    if (header.index < code.data) {
-      std::copy_n(stored.data(), out.size(), out.data());
-      stored = stored.subspan(out.size());
-    }
-    header.checksum = xxh3(out);
-    encode_shard_header(header, shards[header.index].writable().first(kHeaderSize));
-    shards[header.index].keep_block_checksums();  // for its frame and its store, while it is in the processor's cache
+  // The first blocks include the headers.
+  for (std::size_t i = 0; i < shards.size(); ++i, ++header.index) {
+    header.checksum = shard_checksum(shards[i], checksums[i]);
+    encode_shard_header(header, shards[i].writable().first(kHeaderSize));
+    checksums[i].front() = xxh3(block_at(shards[i].view(), 0));
+    shards[i].keep_block_checksums(std::move(checksums[i]));
   }
   return shards;
 }

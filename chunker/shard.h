@@ -42,7 +42,7 @@ struct ShardHeader {
   std::uint8_t index = 0;
   ChunkId chunk;
   std::uint32_t plain_size = 0;  // of the chunk
-  std::uint64_t checksum = 0;    // of the data behind the header
+  std::uint64_t checksum = 0;    // see shard_checksum()
 
   bool operator==(const ShardHeader&) const = default;
 };
@@ -51,10 +51,14 @@ struct ShardHeader {
 void encode_shard_header(const ShardHeader& header, MutableBytes out);
 // Decodes the first kHeaderSize bytes. Returns `damaged` or `unsupported_version`.
 Result<ShardHeader> decode_shard_header(ByteView bytes);
+// Covers the data behind the header. It is derived from the block checksums of the whole shard, which frames and stores
+// need anyway, so a caller that has them saves a pass.
+std::uint64_t shard_checksum(ByteView shard, std::vector<std::uint64_t> block_checksums = {});
 // Also verifies the size and the checksum of a whole shard.
-Result<ShardHeader> check_shard(ByteView shard);
+Result<ShardHeader> check_shard(ByteView shard, std::vector<std::uint64_t> block_checksums = {});
 
-// All k + m shards, with their headers. `stored` must have been verified. Can be called on any thread.
+// All k + m shards, with their headers and block checksums. `stored` must have been verified. Can be called on any
+// thread.
 std::vector<Buffer> make_shards(CodePolicy code, const ChunkId& chunk, ByteView stored);
 
 // Restores the stored form from whole shards in any order, and verifies it against the id. Ignores shards that are

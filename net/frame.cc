@@ -96,11 +96,7 @@ Result<FrameHeader> load_header(const std::uint8_t* in, std::uint8_t version) {
 std::uint64_t body_checksum(ByteView body) { return body.empty() ? 0 : xxh3(body); }
 
 std::uint64_t payload_checksum(const Buffer& payload) {
-  if (payload.size() <= kChunkCheckBlock) return xxh3(payload);
-  std::vector<std::uint64_t> blocks = payload.block_checksums();
-  auto* bytes = reinterpret_cast<std::uint8_t*>(blocks.data());
-  for (std::size_t i = 0; i < blocks.size(); ++i) store_le(bytes + i * sizeof blocks[i], blocks[i]);
-  return xxh3(ByteView(bytes, std::span(blocks).size_bytes()));
+  return payload.size() <= kChunkCheckBlock ? xxh3(payload) : xxh3_of_checksums(payload.block_checksums());
 }
 
 ErrorBody::ErrorBody(const Error& error)

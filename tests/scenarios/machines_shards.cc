@@ -38,7 +38,7 @@ Task<Status> replace_shard(node::ChunkStore& store, Id id) {
   CO_ASSIGN_OR_RETURN(chunker::ShardHeader header, chunker::check_shard(value.bytes));
   Buffer wrong = Buffer::copy_of(value.bytes);
   wrong.writable()[wrong.size() / 2] ^= 1;
-  header.checksum = xxh3(wrong.view().subspan(chunker::kHeaderSize));
+  header.checksum = chunker::shard_checksum(wrong);
   chunker::encode_shard_header(header, wrong.writable().first(chunker::kHeaderSize));
   CO_RETURN_IF_ERROR(co_await store.erase(id, value.number));
   CO_RETURN_IF_ERROR(co_await store.put(id, std::move(wrong), value.form));

@@ -166,7 +166,10 @@ Result<Row> coding(const Options& options, const std::string& name, int k, int m
     bare_code.out.push_back(outs.back().data());
   }
   for (int i = 0; i < k; ++i) bare_code.in.push_back(padded.writable().data() + full * static_cast<std::size_t>(i));
-  auto ours = [&] { code.encode(data, outs); };
+  std::vector<ByteView> ins;
+  for (int i = 0; i < k; ++i)
+    ins.push_back(data.view().subspan(full * static_cast<std::size_t>(i), code.shard_size(data.size(), i)));
+  auto ours = [&] { code.encode(ins, outs); };
   auto bare = [&] { bare_code(full); };
   return compare_steps(options, name, ours, bare);
 }

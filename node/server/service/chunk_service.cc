@@ -323,7 +323,7 @@ Task<Result<Receipt>> ChunkService::put(ChunkId chunk, Buffer stored, std::uint1
 }
 
 Task<Result<Receipt>> ChunkService::put_shard(Id value, Buffer shard, ValueForm form, bool& existed) {
-  auto check = [&value, form, &shard] { return is_chunk(value, form, shard); };
+  auto check = [&value, form, &shard] { return is_intact_shard(value, form, shard); };
   const bool intact = co_await env_.pool().run(check);
   if (!intact) co_return Error(Code::invalid_argument, "the shard is damaged, or does not match its id and form");
   CO_ASSIGN_OR_RETURN(const chunker::ShardHeader header, chunker::decode_shard_header(shard));

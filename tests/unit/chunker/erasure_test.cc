@@ -51,7 +51,7 @@ Buffer falsified(const Buffer& shard) {
   Buffer wrong = Buffer::copy_of(shard);
   ShardHeader header = *decode_shard_header(shard);
   wrong.writable()[2 * kHeaderSize + header.index] ^= 1;
-  header.checksum = xxh3(data_of(wrong));
+  header.checksum = shard_checksum(wrong);
   encode_shard_header(header, wrong.writable().first(kHeaderSize));
   return wrong;
 }
@@ -74,7 +74,8 @@ TEST_CASE("parity matches the bitwise definition of the code") {
   SeededRandom random(1);
   for (auto [k, m] : {std::pair(1, 1), std::pair(2, 1), std::pair(4, 2), std::pair(10, 4), std::pair(8, 8)}) {
     ErasureCode coder(code(k, m));
-    for (std::size_t size : {std::size_t(1), std::size_t(777), std::size_t(5000), std::size_t(70001)}) {
+    for (std::size_t size :
+         {std::size_t(1), std::size_t(777), std::size_t(5000), std::size_t(70001), std::size_t(300001)}) {
       StoredChunk chunk = chunk_of(random_bytes(random, size));
       std::vector<Buffer> shards = make_shards(coder.policy(), chunk.id, chunk.stored);
       std::size_t full = coder.shard_size(chunk.stored.size());
@@ -229,6 +230,27 @@ TEST_CASE("every flipped bit of a shard is detected, in its header and in its da
       REQUIRE(check_shard(bad).is(Code::damaged));
     }
   }
+}
+
+TEST_CASE("shards that end near the end of a block have the specified checksums") {
+  SeededRandom random(7);
+  for (const CodePolicy policy : {code(2, 1), code(5, 3)})
+    for (const std::size_t blocks : {1u, 3u})
+      for (std::size_t missing = 0; missing <= 3 * kHeaderSize * policy.data; missing += kHeaderSize - 1) {
+        const StoredChunk chunk = chunk_of(random_bytes(random, blocks * kChunkCheckBlock * policy.data - missing));
+        const std::vector<Buffer> shards = make_shards(policy, chunk.id, chunk.stored);
+        for (const Buffer& shard : shards) {
+          std::vector<std::uint64_t> checksums = xxh3_of_blocks(shard);
+          REQUIRE(shard.block_checksums() == checksums);
+          checksums[0] = xxh3(data_of(shard).first(std::min(shard.size(), kChunkCheckBlock) - kHeaderSize));
+          const ByteView listed(reinterpret_cast<const std::uint8_t*>(checksums.data()), 8 * checksums.size());
+          REQUIRE(decode_shard_header(shard)->checksum == xxh3(listed));
+          ByteVector bad = to_vector(shard);
+          bad.back() ^= 1;
+          REQUIRE(check_shard(bad).is(Code::damaged));
+        }
+        REQUIRE(equal(join_shards(chunk.id, std::span(shards).subspan(policy.parity)).value(), chunk.stored));
+      }
 }
 
 TEST_CASE("the header of a shard has the specified bytes") {

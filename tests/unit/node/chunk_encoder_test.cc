@@ -1,6 +1,7 @@
 // Coding on arrival, from the client to real chunk stores, and the encoding of a node's own copy.
 #include "node/server/service/chunk_encoder.h"
 
+#include "base/hash.h"
 #include "base/mac.h"
 #include "tests/unit/node/file_rig.h"
 
@@ -117,6 +118,16 @@ TEST_CASE("a chunk is coded on arrival, and not sent again although its owners c
   std::ranges::reverse(at.request.targets);
   EXPECT_EQ(at.store().all_holders().size(), 3);
   EXPECT_EQ(at.storer.stats().bytes_sent, 0);
+}
+
+TEST_CASE("the encoder and the holders together take one pass of XXH3 over the shards") {
+  EncoderRig at;
+  const chunker::StoredChunk large =
+      chunker::pack(chunker::ChunkBuffer::copy_of(random_bytes(kChunkSizeDefault, 3)), chunker::PackOptions());
+  at.request.chunk = large.id;
+  const std::uint64_t before = hashed_bytes().xxh3, shards = large.stored.size() * 3 / 2;
+  REQUIRE(at.run(at.first().encoder.encode(at.request, large.stored, true)).ok());
+  EXPECT_LT(hashed_bytes().xxh3 - before, shards + shards / 10);
 }
 
 TEST_CASE("a chunk is stored as copies if its stripe fails, and the next one does not wait for that") {
