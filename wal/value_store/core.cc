@@ -190,6 +190,20 @@ std::uint64_t end_of_block(std::uint64_t end) {
   return (end + kChunkCheckBlock - 1) / kChunkCheckBlock * kChunkCheckBlock;
 }
 
+// `bytes` begin at this offset of the value, and were verified. Whole blocks keep the checksums of their record, which
+// saves the next frame or store a pass.
+StoredValue verified_range(const RecordHeader& header, ByteView prefix, std::uint64_t offset, Buffer bytes) {
+  const std::uint64_t end = offset + bytes.size();
+  const bool whole_blocks = offset % kChunkCheckBlock == 0 && (end % kChunkCheckBlock == 0 || end == header.length);
+  if (whole_blocks && bytes.size() > kChunkCheckBlock && !header.encrypted) {
+    std::vector<std::uint64_t> checksums;
+    for (; offset < end; offset += kChunkCheckBlock)
+      checksums.push_back(record_checksum(prefix, static_cast<std::uint32_t>(offset / kChunkCheckBlock)));
+    bytes.keep_block_checksums(std::move(checksums));
+  }
+  return {header, std::move(bytes)};
+}
+
 // One read for the header and the value up to the end of the range. A small value is read whole.
 Task<Result<StoredValue>> read_from_start(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
                                           Id id, Location location, std::uint64_t offset, std::uint64_t length) {
@@ -211,7 +225,7 @@ Task<Result<StoredValue>> read_from_start(StoreCore& core, std::shared_ptr<Segme
   bool good = co_await verify(core, *header, view, 0, value);
   if (!good) co_return damage("the value does not match its checksum");
   CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
-  co_return StoredValue{*header, buffer.slice(header->prefix_bytes() + offset, length)};
+  co_return verified_range(*header, view, offset, buffer.slice(header->prefix_bytes() + offset, length));
 }
 
 Task<Result<StoredValue>> read_range(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
@@ -232,7 +246,7 @@ Task<Result<StoredValue>> read_range(StoreCore& core, std::shared_ptr<Segment> s
   const auto block = static_cast<std::uint32_t>(first / kChunkCheckBlock);
   bool good = co_await verify(core, *header, prefix, block, buffer.writable());
   if (!good) co_return damage("the value does not match its checksum");
-  co_return StoredValue{*header, buffer.slice(offset - first, length)};
+  co_return verified_range(*header, prefix, offset, buffer.slice(offset - first, length));
 }
 }  // namespace
 

@@ -59,6 +59,22 @@ TEST_CASE("values of all sizes can be read completely and in ranges, before and 
   EXPECT(rig.damages.empty());
 }
 
+TEST_CASE("whole blocks are returned with their checksums, so that a frame need not compute them again") {
+  constexpr std::uint64_t kBlock = kChunkCheckBlock, kSize = 5 * kBlock + 7;
+  StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put(id_of(1), bytes_of(kSize, 1)).ok());
+  for (const std::uint64_t begin : {std::uint64_t(0), std::uint64_t(1), kBlock, kBlock + 1})
+    for (const std::uint64_t end : {4 * kBlock, 4 * kBlock + 1, kSize}) {
+      const Buffer bytes = rig.get(id_of(1), begin, end - begin).value().bytes;
+      const std::vector<std::uint64_t> expected = xxh3_of_blocks(bytes);
+      const std::uint64_t before = hashed_bytes().xxh3;
+      EXPECT(bytes.block_checksums() == expected);
+      if (rig.key == 0 && begin % kBlock == 0 && end % kBlock != 1) EXPECT_EQ(hashed_bytes().xxh3, before);
+    }
+}
+
 TEST_CASE("a small value of 300 bytes occupies at most 400 bytes on disk") {
   StoreRig rig;
   rig.device_bytes = files_or_device(kGiB);
