@@ -82,7 +82,10 @@ def fill(server, folder):
     for line in ("ln /files/linked /files/hard", "ln -s small /files/soft", "xattr set /files/chunked user.colour blue",
                  "rm /files/removed", "snapshot create /files first"):
         server.run(*line.split())
-    # The sample must have metadata both in tables and in the log.
+    # The sample must have metadata both in tables and in the log. A short log is not worth a checkpoint.
+    for letter in "abcdefghij":
+        server.run("xattr", "set", "/files", "user.filler", letter * 30_000)
+    server.run("xattr", "remove", "/files", "user.filler")
     until("the quiet server writes no checkpoint", lambda: any(folder.glob("data/meta/ck/*/state-*[0-9]")))
     server.run("store", "-", "/files/small", stdin=b"after")
     set_versioning(server.s3, "bucket", "Enabled")
