@@ -139,6 +139,7 @@ Task<void> stay_idle(Env& env) { (void)(co_await sleep_for(env, std::chrono::hou
 ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(world_.dice("cluster")) {
   plan_.nodes = dice_.between(4, 7);
   plan_.partitions = 8;
+  if (world_.dice("split directories").one_in(3)) plan_.part_entries = 4;
   plan_.encrypted = encrypts_nodes(world_);
   plan_.raw_devices = {2, 4};
   plan_.reclaim_grace = seconds(20);

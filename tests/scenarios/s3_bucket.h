@@ -21,6 +21,7 @@ class S3Client final : public features::S3Actor {
 
   std::string last_etag;
   gateway::SharedLimit* gateway_memory = nullptr;
+  FullClient* library = nullptr;  // on the same machine
 };
 
 // `work` runs on the machine of the gateway; its error is a violation of safety.
@@ -32,6 +33,7 @@ inline Task<void> serve_bucket(Env& env, std::string host, ClusterPlan plan, nod
   features::SimulatedGateway gateway(env, session_options(plan, key), records, library);
   S3Client s3(env, gateway.listen(host).value(), key);
   s3.gateway_memory = &gateway.memory();
+  s3.library = &library;
   const node::Attributes attributes;
   Status status = co_await library.session.connect(features::kActorTimeout);
   if (status.ok())

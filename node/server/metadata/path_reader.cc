@@ -8,6 +8,7 @@
 #include "node/model/schema/entry_views.h"
 #include "node/model/schema/write_lease.h"
 #include "node/server/metadata/object_walk.h"
+#include "node/server/namespace/directory_parts.h"
 
 namespace vnetfs::node {
 
@@ -111,6 +112,11 @@ class PathWalk {
     return true;
   }
 
+  bool has_part_header(const Id& partition_key, dht::Version version) {
+    const dht::PackedRecord* header = part_of(partition_key);
+    return header != nullptr && header->version() == version;
+  }
+
   dht::Version confirmed() const { return confirmed_; }
   // The first record that it has needed from the disk.
   const std::optional<dht::Key>& missed() const { return missed_; }
@@ -189,8 +195,8 @@ Task<Status> walk_unless_late(Env& env, const LedPartition& led, const PartQuery
 }  // namespace
 
 PathReader::PathReader(Env& env, net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
-                       const dht::PartitionTable& table, dht::AddressOf address_of)
-    : env_(env), host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
+                       const dht::PartitionTable& table, PartitionRates& rates, dht::AddressOf address_of)
+    : env_(env), host_(host), peers_(peers), table_(table), rates_(rates), address_of_(std::move(address_of)) {
   dispatcher.on<net::ReadPath>(
       [this](net::RequestContext, net::ReadPathRequest request) { return read(std::move(request)); });
   dispatcher.on<net::WalkObjects>([this](net::RequestContext context, net::WalkObjectsRequest request) {
@@ -221,16 +227,51 @@ dht::Version PathReader::confirmed_version(const std::string& name, const Id& di
   return confirmed && confirmed->directory == directory ? confirmed->version : 0;
 }
 
-std::optional<CachedFile> PathReader::read_cached(std::string_view path, bool content) {
+std::optional<CachedFile> PathReader::read_cached(std::string_view path, bool content, const DirectoryParts& parts) {
   const std::size_t slash = path.find('/', 1);
   if (!path.starts_with('/') || slash == path.npos || path.size() > kPathMax) return std::nullopt;
-  const std::string top(path.substr(1, slash - 1));
-  const TopDirectory* header = confirmed_headers_.find(top);
+  const TopPath divided{std::string(path.substr(1, slash - 1)), path.substr(slash + 1)};
+  if (std::optional<CachedFile> file = read_in_whole(divided, content)) return file;
+  return read_in_part(divided, content, parts);
+}
+
+std::optional<CachedFile> PathReader::read_in_whole(const TopPath& path, bool content) {
+  const TopDirectory* header = confirmed_headers_.find(path.top);
   const dht::Partition* state = header ? leads(header->directory) : nullptr;
   if (!state) return std::nullopt;
   PathWalk walk(*state, table_.partitions(), header->version);
-  if (!walk.has_name_in_root(header->directory, top)) return std::nullopt;
-  return walk.read_file(header->directory, path.substr(slash + 1), content);
+  if (!walk.has_name_in_root(header->directory, path.top)) return std::nullopt;
+  std::optional<CachedFile> file = walk.read_file(header->directory, path.below, content);
+  if (file) count_read(path, header->directory, *state, *file);
+  return file;
+}
+
+// An entry is in only one part, so one that is found here is current even while a split moves others.
+std::optional<CachedFile> PathReader::read_in_part(const TopPath& path, bool content, const DirectoryParts& parts) {
+  const TopDirectory* top = top_directories_.find(path.top);
+  if (!top || !parts.is_split(top->directory)) return std::nullopt;
+  const Id key = parts.locate(top->directory, std::string(path.below.substr(0, path.below.find('/')))).partition_key;
+  const ConfirmedPart* confirmed = confirmed_parts_.find(key);
+  const dht::Partition* state = confirmed && confirmed->name_in_root == path.top ? leads(key) : nullptr;
+  if (!state) return std::nullopt;
+  PathWalk walk(*state, table_.partitions(), 0);
+  if (!walk.has_part_header(key, confirmed->header)) return std::nullopt;
+  std::optional<CachedFile> file = walk.read_file(key, path.below, content);
+  if (file) count_read(path, top->directory, *state, *file);
+  return file;
+}
+
+// Files in subdirectories do not count: after a split, their paths would take a second leader besides this one.
+void PathReader::count_read(const TopPath& path, const Id& directory, const dht::Partition& state, CachedFile& file) {
+  if (!path.below.contains('/') && rates_.note_read(state.number(), env_.now())) file.busy_directory = directory;
+}
+
+// Also brings the header into the cache.
+Task<dht::Version> PathReader::led_part_version(Id partition_key) {
+  const dht::Partition* state = leads(partition_key);
+  if (!state) co_return 0;
+  const auto header = co_await dht::read_record(state->records().view(), key_of(partition_key, RecordKind::part));
+  co_return header.ok() && *header ? (*header)->version() : 0;
 }
 
 // What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
@@ -265,7 +306,8 @@ Task<net::ReadPathResponse> PathReader::ask_leader(net::ReadPathRequest request,
   co_return std::move(reply->response);
 }
 
-Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names, Duration timeout) {
+Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names,
+                                                  const DirectoryParts& parts, Duration timeout) {
   const std::string top = directory == kRootDirectory && names.size() > 1 ? names.front() : std::string();
   net::ReadPathRequest request{directory, std::move(names)};
   std::optional<TopDirectory> remembered;
@@ -275,7 +317,14 @@ Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std:
     request.name_in_root = top;
     request.names.erase(request.names.begin());
   }
+  Id part;
+  dht::Version part_version = 0;
+  if (remembered && parts.is_split(remembered->directory)) {
+    part = parts.locate(remembered->directory, request.names.front()).partition_key;
+    part_version = co_await led_part_version(part);
+  }
   net::ReadPathResponse response = co_await ask_leader(std::move(request), timeout);
+  if (part_version != 0 && response.in_root) confirmed_parts_.put(part, ConfirmedPart{top, part_version});
   std::vector<PathStep>& steps = response.steps;
   if (remembered && response.in_root) {
     steps.insert(steps.begin(), PathStep{.version = remembered->version});

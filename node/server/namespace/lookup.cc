@@ -23,7 +23,7 @@ Task<Result<std::vector<Slot>>> Tree::slots(FoundDirectory directory, std::vecto
                                             Duration timeout) {
   std::vector<Slot> slots;
   if (names.size() > 1 && options_.paths != nullptr && !parts_.is_split(directory.id)) {
-    std::vector<PathStep> steps = co_await options_.paths->read_path(directory.id, names, timeout);
+    std::vector<PathStep> steps = co_await options_.paths->read_path(directory.id, names, parts_, timeout);
     slots.reserve(steps.size());
     Id at = directory.id;
     for (std::size_t i = 0; i < std::min(steps.size(), names.size()); ++i) {
@@ -42,6 +42,16 @@ Task<Result<std::vector<Slot>>> Tree::slots(FoundDirectory directory, std::vecto
     slots.push_back(std::move(first));
   }
   co_return slots;
+}
+
+std::optional<CachedFile> Tree::read_cached(std::string_view path, bool content) {
+  if (options_.paths == nullptr) return std::nullopt;
+  std::optional<CachedFile> file = options_.paths->read_cached(path, content, parts_);
+  if (file && file->busy_directory) {
+    const EntryLocation location = parts_.locate(*file->busy_directory, std::string(path.substr(path.rfind('/') + 1)));
+    if (needs_more_parts(location)) begin_maintenance(location, true);
+  }
+  return file;
 }
 
 Task<Result<Inode>> Tree::lookup(FoundDirectory directory, std::string name, Duration timeout,

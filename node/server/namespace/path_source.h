@@ -11,6 +11,7 @@
 
 namespace vnetfs::node {
 
+class DirectoryParts;
 using net::PathStep;
 
 struct CachedFile {
@@ -18,6 +19,7 @@ struct CachedFile {
   std::optional<ByteVector> content;                     // of a small file, if it was asked for
   std::optional<Task<Result<ByteVector>>> read_content;  // in place of that, if it is on the disk
   bool has_chunks = false;
+  std::optional<Id> busy_directory;  // that of the file, if splitting it would spread many reads
 };
 
 class PathSource {
@@ -26,10 +28,12 @@ class PathSource {
   // The entries of the names, each in the directory that the one before refers to, all at one moment. Returns as many
   // as one node has, which may be none: then they are read one by one. The version of a directory's entry in the root
   // may be an earlier one, unless it is the last name.
-  virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) = 0;
+  virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names,
+                                                const DirectoryParts& parts, Duration timeout) = 0;
   // A regular file at this moment. Nothing unless this node leads the partitions of the path and has its entries in
-  // memory, the path is a normalized one without links, and the file has a single name and no lease or patches.
-  virtual std::optional<CachedFile> read_cached(std::string_view path, bool content) = 0;
+  // memory, the path is a normalized one without links, and the file has a single name and no lease or patches. Of
+  // a split directory in the root, it only has to lead the part with the name.
+  virtual std::optional<CachedFile> read_cached(std::string_view path, bool content, const DirectoryParts& parts) = 0;
   // Has the leaders of these parts list their objects, with one request to each leader. Returns a page for each part,
   // which is empty and `irregular` if its leader has not answered.
   virtual Task<std::vector<ObjectPage>> walk_objects(std::vector<PartQuery> parts, Duration timeout) = 0;

@@ -45,7 +45,7 @@ Task<Result<Slot>> TreeTransaction::find(FoundDirectory found, std::string name)
     // A leader reads the entry, the part and the lease at one moment.
     if (!recalled && tree_.options().paths != nullptr) {
       std::vector<std::string> names(1, name);
-      auto steps = co_await tree_.options().paths->read_path(directory, std::move(names), left());
+      auto steps = co_await tree_.options().paths->read_path(directory, std::move(names), parts_, left());
       if (!steps.empty())
         co_return Slot{std::move(slot.location), steps[0].version, std::move(steps[0].entry).value_or(Entry())};
     }
