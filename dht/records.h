@@ -71,6 +71,8 @@ struct Batch {
   // are nearly full, so that there is space for all others: those that remove data, repair it or change the cluster.
   // Not a field of the encoding (see encode_command).
   bool adds_data = false;
+  // Fails with `in_use`, and changes nothing, while a record that it writes is reserved. Not encoded either.
+  bool gives_way = false;
   VORTEX_FIELDS(conditions, writes)
 };
 
@@ -96,6 +98,8 @@ struct ScanLimits {
   std::uint32_t bytes = 256 * 1024;
 };
 
+enum class Reserve : std::uint8_t { begin, end };
+
 // Every call is linearizable and retries until it succeeds or the timeout passes. `busy` and `timed_out` mean that
 // nothing was changed; `outcome_unknown` (commit only) that the batch may or may not have taken effect.
 class Records {
@@ -107,6 +111,9 @@ class Records {
   virtual Task<Result<Page>> scan(Id partition_key, ByteVector from, ByteVector end, ScanLimits limits,
                                   Duration timeout) = 0;
   virtual Task<Result<Commit>> commit(Batch batch, Duration timeout) = 0;
+  // Asks to keep batches that give way from the record, for a short time (records_client/reservations.h). This is a
+  // single attempt, and promises nothing.
+  virtual Task<void> reserve(Key, Reserve, Duration) { co_return; }
 };
 
 }  // namespace vnetfs::dht

@@ -108,6 +108,8 @@ Task<Result<Outcome>> Operations::run(PartitionNumber partition, Command& comman
       CO_ASSIGN_OR_RETURN(attempts.ticket, co_await begin(partition, deadline));
     }
     if (attempts.ticket) attempts.ticket.stamp(command);
+    // A refusal would leave the outcome unknown.
+    if (attempts.unknown) command.batch.gives_way = false;
     auto outcome = co_await client_.apply(partition, command, deadline);
     if (outcome.ok() && outcome->kind == OutcomeKind::busy) outcome = Code::busy;
     if (!outcome.ok()) {

@@ -9,7 +9,7 @@ bool was_not_executed(Code code) {
                                        Code::not_found,      Code::invalid_argument, Code::too_large,
                                        Code::no_space,       Code::damaged,          Code::unsupported_version,
                                        Code::unknown_method, Code::unauthenticated,  Code::permission_denied,
-                                       Code::wrong_cluster,  Code::expired};
+                                       Code::wrong_cluster,  Code::expired,          Code::in_use};
   return std::ranges::count(kRefusals, code) > 0;
 }
 

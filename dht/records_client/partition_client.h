@@ -41,6 +41,8 @@ class PartitionClient {
   // The command must remain valid until the result is returned.
   virtual Task<Result<Outcome>> apply(PartitionNumber partition, const Command& command, Instant deadline) = 0;
   virtual Task<Result<TransactionState>> state_of(TransactionId transaction, Instant deadline) = 0;
+  // See Records::reserve().
+  virtual Task<void> reserve(PartitionNumber, Key, Reserve, Instant) { co_return; }
 };
 
 // Does this error guarantee that the command was not and will not be executed?

@@ -73,4 +73,10 @@ Task<Result<Commit>> RecordsClient::commit(Batch batch, Duration timeout) {
   co_return Commit{.done = true, .versions = std::vector<Version>(writes, outcome.version)};
 }
 
+Task<void> RecordsClient::reserve(Key key, Reserve step, Duration timeout) {
+  if (client_.partitions() == 0) co_return;
+  const PartitionNumber partition = partition_of(key.partition_key, client_.partitions());
+  co_await client_.reserve(partition, std::move(key), step, env_.now() + timeout);
+}
+
 }  // namespace vnetfs::dht

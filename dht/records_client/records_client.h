@@ -15,6 +15,7 @@ class RecordsClient final : public Records {
   Task<Result<Page>> scan(Id partition_key, ByteVector from, ByteVector end, ScanLimits limits,
                           Duration timeout) override;
   Task<Result<Commit>> commit(Batch batch, Duration timeout) override;
+  Task<void> reserve(Key key, Reserve step, Duration timeout) override;
 
   // No calls may follow. Closes the sessions.
   Task<void> stop(Duration timeout = milliseconds(500)) { return operations_.stop(timeout); }

@@ -33,7 +33,9 @@ RecordsServer::RecordsServer(Env& env, NodeId self, groups::Host& host, Partitio
       redirects_(env.metrics().counter("vortex_records_redirects_total",
                                        "Requests redirected to the leader of the partition")),
       congested_(env.metrics().counter("vortex_records_congested_total",
-                                       "Writes delayed because metadata tables were not written fast enough")) {}
+                                       "Writes delayed because metadata tables were not written fast enough")),
+      gave_way_(env.metrics().counter("vortex_records_gave_way_total",
+                                      "Writes delayed so that a slower change of the same file could succeed")) {}
 
 PartitionMachine* RecordsServer::machine(PartitionNumber partition) {
   return static_cast<PartitionMachine*>(host_.machine(partition));
@@ -151,6 +153,10 @@ Status RecordsServer::check_command(PartitionNumber partition, const Command& co
     congested_.add();
     return Error(Code::busy, "the disk does not keep up with the metadata").with_retry_after(net::kBusyRetryMs);
   }
+  if (command.batch.gives_way && reservations_.concern(command.batch, env_.now())) {
+    gave_way_.add();
+    return Error(Code::in_use, "the record is reserved for another change");
+  }
   // The partition would refuse these commands as well, but then they would be in the log.
   if (has_batch(command.kind) && here.state().epochs().paused_for() != 0)
     return Error(Code::busy, "changes are paused for a snapshot").with_retry_after(kPausedRetryMs);
@@ -187,6 +193,7 @@ Task<Result<net::ApplyCommandResponse>> RecordsServer::serve(net::ApplyCommandRe
   {
     CO_ASSIGN_OR_RETURN(Command command, decode_command(request.command));
     CO_RETURN_IF_ERROR(validate(command));
+    command.batch.gives_way = request.gives_way;
     commands_.add();
     CO_RETURN_IF_ERROR(check_command(partition, command));
     if (may_be_unreadable(partition, command)) CO_RETURN_IF_ERROR(co_await check_readable(partition, command));
@@ -215,6 +222,19 @@ Task<Result<net::GetTransactionStateResponse>> RecordsServer::serve(net::GetTran
   co_return response;
 }
 
+Task<Result<net::ReserveRecordResponse>> RecordsServer::serve(net::ReserveRecordRequest request, Instant) {
+  net::ReserveRecordResponse response;
+  Key key{.partition_key = request.partition_key, .name = std::move(request.name)};
+  if (!host_.leading(request.partition)) {
+    response.redirect = redirect(request.partition);
+  } else if (request.ends) {
+    reservations_.release(key, env_.now());
+  } else {
+    reservations_.reserve(std::move(key), env_.now());
+  }
+  co_return response;
+}
+
 net::FindPartitionsResponse RecordsServer::find(const net::FindPartitionsRequest& request) {
   net::FindPartitionsResponse response{.partitions_total = table_.partitions()};
   if (request.partitions.empty()) {
@@ -230,7 +250,7 @@ net::FindPartitionsResponse RecordsServer::find(const net::FindPartitionsRequest
 }
 
 void RecordsServer::serve_records(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::GetRecord, net::ScanRecords, net::ApplyCommand, net::GetTransactionState>(
+  dispatcher.on<net::GetRecord, net::ScanRecords, net::ApplyCommand, net::GetTransactionState, net::ReserveRecord>(
       [this](net::RequestContext context, auto request) { return serve(std::move(request), context.deadline); });
   dispatcher.on<net::FindPartitions>([this](net::RequestContext& context, net::FindPartitionsRequest& request) {
     net::FindPartitionsResponse response = find(request);

@@ -12,6 +12,7 @@
 #include "dht/partition/partition_machine.h"
 #include "dht/records_client/partition_table.h"
 #include "dht/records_client/remote_partition_client.h"
+#include "dht/records_client/reservations.h"
 #include "net/dispatcher.h"
 
 namespace vnetfs::dht {
@@ -48,6 +49,7 @@ class RecordsServer final : public RecordsService {
   Task<Result<net::ApplyCommandResponse>> serve(net::ApplyCommandRequest request, Instant deadline) override;
   Task<Result<net::GetTransactionStateResponse>> serve(net::GetTransactionStateRequest request,
                                                        Instant deadline) override;
+  Task<Result<net::ReserveRecordResponse>> serve(net::ReserveRecordRequest request, Instant deadline) override;
   net::FindPartitionsResponse find(const net::FindPartitionsRequest& request);
 
   // Consulted before commands are proposed. It must outlive this object; null by default.
@@ -79,6 +81,7 @@ class RecordsServer final : public RecordsService {
   PartitionTable& table_;
   AddressOf address_of_;
   WriteAdmission* admission_ = nullptr;
+  Reservations reservations_;
   std::function<void(PartitionNumber)> on_announcement_;
   Counter& gets_;
   Counter& scans_;
@@ -86,6 +89,7 @@ class RecordsServer final : public RecordsService {
   Counter& commands_;
   Counter& redirects_;
   Counter& congested_;
+  Counter& gave_way_;
 };
 
 }  // namespace vnetfs::dht

@@ -169,7 +169,8 @@ Task<Result<Page>> RemotePartitionClient::scan_epoch(PartitionNumber partition, 
 Task<Result<Outcome>> RemotePartitionClient::apply(PartitionNumber partition, const Command& command,
                                                    Instant deadline) {
   net::ApplyCommandRequest request{.partition = partition,
-                                   .command = encode_command(command, LoopScheduler::payer(env_.loop()))};
+                                   .command = encode_command(command, LoopScheduler::payer(env_.loop())),
+                                   .gives_way = command.batch.gives_way};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ApplyCommand>(partition, std::move(request), deadline));
   auto outcome = decode<Outcome>(response.outcome);
   if (!outcome.ok()) co_return Error(Code::outcome_unknown, "invalid outcome in a response");
@@ -182,6 +183,11 @@ Task<Result<TransactionState>> RemotePartitionClient::state_of(TransactionId tra
   if (response.state > static_cast<std::uint8_t>(max_enum_value(TransactionState())))
     co_return Error(Code::bad_message, "invalid transaction state in a response");
   co_return static_cast<TransactionState>(response.state);
+}
+
+Task<void> RemotePartitionClient::reserve(PartitionNumber partition, Key key, Reserve step, Instant deadline) {
+  net::ReserveRecordRequest request{partition, key.partition_key, std::move(key.name), step == Reserve::end};
+  (void)(co_await ask<net::ReserveRecord>(partition, std::move(request), deadline)).ok();
 }
 
 }  // namespace vnetfs::dht

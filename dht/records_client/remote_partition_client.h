@@ -28,6 +28,7 @@ class RecordsService {
   virtual Task<Result<net::ApplyCommandResponse>> serve(net::ApplyCommandRequest request, Instant deadline) = 0;
   virtual Task<Result<net::GetTransactionStateResponse>> serve(net::GetTransactionStateRequest request,
                                                                Instant deadline) = 0;
+  virtual Task<Result<net::ReserveRecordResponse>> serve(net::ReserveRecordRequest request, Instant deadline) = 0;
 };
 
 // Finds the nodes closest to an id, for topologies in which not all nodes are known.
@@ -66,6 +67,7 @@ class RemotePartitionClient final : public PartitionClient {
                                 ByteVector end, ScanLimits limits, Instant deadline) override;
   Task<Result<Outcome>> apply(PartitionNumber partition, const Command& command, Instant deadline) override;
   Task<Result<TransactionState>> state_of(TransactionId transaction, Instant deadline) override;
+  Task<void> reserve(PartitionNumber partition, Key key, Reserve step, Instant deadline) override;
   // Asks other nodes where the partition is, until the table contains its location.
   Task<Status> locate(PartitionNumber partition, Instant deadline);
 

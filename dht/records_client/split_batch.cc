@@ -48,6 +48,7 @@ std::vector<BatchPart> split(Batch batch, std::uint32_t partitions) {
   for (auto& [partition, part] : parts) {
     part.partition = partition;
     part.batch.adds_data = batch.adds_data;
+    part.batch.gives_way = batch.gives_way;
     sorted.push_back(std::move(part));
   }
   return sorted;

@@ -37,7 +37,7 @@ struct TransactionId {
   VORTEX_FIELDS(home, session, sequence)
 };
 
-// In the responses of the next four methods, `redirect` is set if this node does not lead the partition: nothing was
+// In the responses of the next five methods, `redirect` is set if this node does not lead the partition: nothing was
 // done, and it names the nodes that may lead it. All other fields are empty then.
 struct GetRecordRequest {
   std::uint32_t partition = 0;
@@ -81,7 +81,8 @@ struct ScanRecordsResponse {
 struct ApplyCommandRequest {
   std::uint32_t partition = 0;
   ByteVector command;
-  VORTEX_FIELDS(partition, command)
+  bool gives_way = false;  // fails with `in_use` if it writes a record that is reserved
+  VORTEX_FIELDS(partition, command, gives_way)
 };
 struct ApplyCommandResponse {
   std::optional<PartitionLocation> redirect;
@@ -98,6 +99,19 @@ struct GetTransactionStateResponse {
   std::optional<PartitionLocation> redirect;
   std::uint8_t state = 0;  // 0 absent, 1 pending, 2 committed, 3 aborted
   VORTEX_FIELDS(redirect, state)
+};
+
+// Begins or ends the reservation of a record; see docs/design/transactions.md.
+struct ReserveRecordRequest {
+  std::uint32_t partition = 0;
+  Id partition_key;
+  ByteVector name;
+  bool ends = false;
+  VORTEX_FIELDS(partition, partition_key, name, ends)
+};
+struct ReserveRecordResponse {
+  std::optional<PartitionLocation> redirect;
+  VORTEX_FIELDS(redirect)
 };
 
 // Returns what the node knows about these partitions, or about all if none is given.
@@ -124,7 +138,8 @@ struct AnnouncePartitionsRequest {
   X(114, ApplyCommand,   ApplyCommandRequest,   ApplyCommandResponse,   kFrameBodyMax, 0, 0, frame, false, member, normal) \
   X(115, GetTransactionState, GetTransactionStateRequest, GetTransactionStateResponse, 64 * kKiB,     0, 0, frame, true,  member, normal) \
   X(116, FindPartitions, FindPartitionsRequest, FindPartitionsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(117, AnnouncePartitions, AnnouncePartitionsRequest, Empty, kFrameBodyMax, 0, 0, frame, true,  member, normal)
+  X(117, AnnouncePartitions, AnnouncePartitionsRequest, Empty, kFrameBodyMax, 0, 0, frame, true,  member, normal) \
+  X(118, ReserveRecord,  ReserveRecordRequest,  ReserveRecordResponse,  64 * kKiB,     0, 0, frame, true,  member, normal)
 // clang-format on
 VORTEX_RECORDS_MESSAGES(VORTEX_MESSAGE_TAG)
 

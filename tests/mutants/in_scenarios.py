@@ -26,7 +26,8 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "values": [("last-copy", 4)], "gateway": [("s3-exclusive-create", 4)],
              "clock": [("leaping-clock", 4), ("reset-clock", 4)], "cost": [("expensive-input", 1)],
              "repacking": [("tenant-overwrites", 1)], "folding": [("database-files", 2)],
-             "listings": [("s3-listings", 4)], "parts": [("split-reads", 4)], "cache": [("database-files", 6)],
+             "listings": [("s3-listings", 4)], "parts": [("split-reads", 4)],
+             "precedence": [("contended-file", 3)], "cache": [("database-files", 6)],
              "impaired": [("half-failure", 4), ("half-failure-of-all", 2)], "links": [("slow-links", 3)],
              "direct": [("direct-uploads", 4)], "shared": [("shared-uploads", 20)], "settings": [("many-buckets", 2)],
              "idle": [("idle-groups", 10)], "rest": [("idle-cluster", 3), ("half-failure-at-rest", 3)]}

@@ -29,6 +29,8 @@ class BatchPlan {
   void erase(dht::Key key) { put(std::move(key), std::nullopt); }
   // The batch adds files or data, so nearly full nodes refuse it.
   void adds_data() { batch_.adds_data = true; }
+  // See dht::Batch.
+  void gives_way() { batch_.gives_way = true; }
 
   const std::vector<dht::Write>& writes() const { return batch_.writes; }
   dht::Batch take() { return std::move(batch_); }

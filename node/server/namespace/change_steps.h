@@ -15,8 +15,9 @@ using AttemptFunction = std::function<Task<Attempt>(TreeTransaction&)>;
 inline Attempt retry_if_stale(const Error& error) { return error.is(Code::stale) ? Attempt(std::nullopt) : error; }
 
 // Makes attempts until one has a result. If the operation was executed on this name before, returns that result.
+// `precedence`: if this is only one of the caller's own attempts.
 Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
-                                     const AttemptFunction& attempt);
+                                     const AttemptFunction& attempt, Precedence* precedence = nullptr);
 
 // Commits a plan that has added an entry, on condition that its name is free. Returns `inode`.
 Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, Inode inode,

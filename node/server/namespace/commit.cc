@@ -170,7 +170,9 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   }
   if (space.is(Code::cancelled)) co_return space.error();
   if (!space.ok()) co_return co_await refuse_if_current(records_, std::move(batch), space.error(), left());
-  co_return co_await records_.commit(std::move(batch), left());
+  auto committed = co_await records_.commit(std::move(batch), left());
+  outcome.gave_way = committed.is(Code::in_use);
+  co_return committed;
 }
 
 Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const Change& change) {
@@ -182,6 +184,7 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   const bool keeps_leases = !changes_hidden_directory(plan);
   if (!keeps_leases) own_leases_.clear();
   auto committed = co_await commit_batch(plan, outcome);
+  if (outcome.gave_way) co_return outcome;
   if (!committed.ok()) {
     if (!committed.is(Code::outcome_unknown)) {
       if (unknown) co_return Code::outcome_unknown;

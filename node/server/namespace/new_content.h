@@ -15,6 +15,7 @@ namespace vnetfs::node {
 
 struct ChangeTarget;
 class NamespacePlan;
+class Precedence;
 class TreeTransaction;
 
 // The file whose content was copied, as it was when it was read.
@@ -66,6 +67,8 @@ struct NewContent {
   std::optional<CopiedFile> copied;
   // If set, a file that is replaced also gets this mode, owner and these times.
   std::optional<AttributeChange> attributes;
+  // That of a caller which makes further attempts by itself. It gets `precondition_failed` if it has to give way.
+  Precedence* precedence = nullptr;
 
   static NewContent in_chunks(chunker::Manifest manifest, std::optional<UploadKey> upload);
   static NewContent of(ByteVector bytes);

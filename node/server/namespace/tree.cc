@@ -49,11 +49,9 @@ Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, Operation
   co_return inode;
 }
 
-}  // namespace
-
-Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
-                                     const AttemptFunction& attempt) {
-  TreeTransaction tx(tree, change.timeout);
+Task<Result<Inode>> make_attempts(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
+                                  const AttemptFunction& attempt) {
+  Tree& tree = tx.tree();
   while (true) {
     std::optional<OperationRecord> before;
     bool named = change.operation.has_value();
@@ -77,8 +75,21 @@ Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const C
       if (!before && !outcome.ok()) co_return std::move(outcome).error();
     }
     if (before) co_return co_await earlier_result(tree, at.directory.id, at.name, *before, tx.left());
+    tx.precedence->note_failed_attempt();
     CO_RETURN_IF_ERROR(co_await tx.back_off());
   }
+}
+
+}  // namespace
+
+Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
+                                     const AttemptFunction& attempt, Precedence* precedence) {
+  Precedence own(tree.env(), tree.records());
+  TreeTransaction tx(tree, change.timeout);
+  tx.precedence = precedence != nullptr ? precedence : &own;
+  Result<Inode> result = co_await make_attempts(tx, at, change, attempt);
+  if (own.is_claimed()) co_await own.release();
+  co_return result;
 }
 
 NewContent NewContent::in_chunks(chunker::Manifest manifest, std::optional<UploadKey> upload) {

@@ -196,6 +196,9 @@ Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
     loaded.inode = std::move(own.value);
   }
   const std::optional<WriteLease>& lease = loaded.inode.lease;
+  // The holder of a lease is recalled instead.
+  if (!lease && precedence != nullptr && precedence->has_failed())
+    co_await precedence->note_read(loaded.key, loaded.version, left());
   if (!lease || !reader || tree_.options().leases == nullptr || lease->hold == reader->hold) co_return loaded;
   // The same lease is found again if its inode has moved to another record.
   if (lease->hold != reader->awaited.value_or(lease->hold)) co_return loaded;

@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "node/model/schema/inheritance.h"
 #include "node/server/namespace/namespace_plan.h"
+#include "node/server/namespace/precedence.h"
 #include "node/server/namespace/tree.h"
 
 namespace vnetfs::node {
@@ -20,6 +21,7 @@ struct CommitOutcome {
   std::optional<dht::Record> found;   // the record that made it fail
   bool not_empty = false;             // retry: a directory to be removed is not empty
   bool step_known = false;            // retry: one of several changes was executed before
+  bool gave_way = false;              // retry: another change has precedence
   bool under_quota = false;           // a quota applies to the change
   bool extends_audit = false;         // as in RecordedEvents
   Id first_written;                   // the partition key of the first write
@@ -94,6 +96,7 @@ class TreeTransaction {
   // What earlier attempts have read of files that are being edited, for their versions; by inode id.
   std::map<Id, SmallFile> edited;
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
+  Precedence* precedence = nullptr;   // of a change; it is told of the inodes that are loaded
 
  private:
   Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file);

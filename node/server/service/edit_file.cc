@@ -101,6 +101,7 @@ Task<Result<Inode>> FileService::Edit::run() {
   while (true) {
     auto stored = co_await attempt();
     release_memory();
+    precedence_.note_failed_attempt();  // if another one follows
     const auto awaited = std::exchange(awaited_, std::nullopt);
     if (!stored.ok() && awaited) {
       if (!*awaited) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
@@ -122,6 +123,7 @@ Task<Result<Inode>> FileService::Edit::run() {
 }
 
 Task<void> FileService::Edit::stop(bool committed) {
+  if (precedence_.is_claimed()) co_await precedence_.release();
   co_await stop_series(committed);
   if (!run_) co_return;
   co_await run_->stop();
@@ -227,6 +229,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   }
   if (!content.ok()) co_return content.error();
   content->replaces = replaces;
+  content->precedence = &precedence_;
   if (!steps_.empty()) {
     steps_.back().etag = content->etag;
     content->steps = steps_;

@@ -6,6 +6,7 @@
 #include "node/client/transfer/manifest_changes.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/edit_records.h"
+#include "node/server/namespace/precedence.h"
 #include "node/server/service/edit_memory.h"
 #include "node/server/service/file_service.h"
 #include "node/server/service/local_metadata_client.h"
@@ -39,7 +40,7 @@ class FileService::Edit {
   Task<Result<Inode>> run();
   // In place of run(), without a change: stores the patches of the file in chunks, and returns the content for that.
   Task<Result<NewContent>> fold(ChangeTarget at, OpenedFile file);
-  // Ends the upload that this member began. Call it before destruction.
+  // Ends the upload that this member began, and its precedence. Call it before destruction.
   Task<void> stop(bool committed);
 
  private:
@@ -95,6 +96,7 @@ class FileService::Edit {
   EditRequest request_;
   const Change change_;
   const Instant deadline_;
+  Precedence precedence_{env_, tree_.records()};
   ChangeTarget target_;            // where the file was found
   std::vector<FileRange> ranges_;  // of this attempt
   std::optional<Extents> new_extents_;

@@ -59,8 +59,8 @@ struct MountedTable {
   std::size_t commits = 0;
 };
 
-Task<void> commit_until(MountedTable& table, const bool& ended, std::size_t commits_max = 1000) {
-  while (!ended && table.commits < commits_max) {
+Task<void> commit_until(MountedTable& table, const bool& ended) {
+  while (!ended && table.commits < 1000) {
     const Status committed = co_await table.commit(table.env.random().below(kTablePages));
     EXPECT(committed.ok());
   }
@@ -304,7 +304,7 @@ Task<void> patch_until(Env& env, sim::FullClient& client, const bool& ended) {
     const auto written =
         co_await client.storer.write("/b/table", commits * 3 % kTablePages * kTablePage, source, options);
     if (!written.ok()) co_return;
-    if (commits == 10'000) break;
+    if (commits == 1000) break;
   }
   EXPECT(ended);
 }
@@ -325,8 +325,7 @@ Task<Status> copy_beside_writer(Env& env, FakeKernel& one, FakeKernel& two) {
   writer.spawn(patch_until(env, one.client, ended));
   Status done = co_await sleep_for(env, milliseconds(500));
   if (done.ok()) done = co_await without_response(names.copy("/b/table", "/copy", seconds(1)));
-  // This change keeps the content before it as a version. Like the move, it is repeated until it falls between two
-  // commits of the writer, which can take seconds.
+  // This change keeps the content before it as a version. Like the move, it takes longer than a commit of the writer.
   StoreOptions options;
   options.change.interface = Interface::versions;
   MemorySource source(as_bytes("version"));
@@ -344,7 +343,7 @@ Task<Status> move_beside_writer(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/far", false, none, seconds(30)));
   bool ended = false;
   TaskGroup writer(env.loop());
-  writer.spawn(commit_until(table, ended, 10'000));
+  writer.spawn(commit_until(table, ended));
   Status moved = co_await sleep_for(env, seconds(1));
   if (moved.ok()) moved = co_await two.client.names.rename("/table", "/far/table", true, seconds(30));
   ended = true;

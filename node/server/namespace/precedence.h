@@ -1,0 +1,42 @@
+// An optimistic change that takes several round trips would never succeed beside a program that writes the same file
+// without a pause. So a change that has found its file changed several times claims precedence: it reserves the record
+// of the inode at its leader, and changes of the content give way until it has ended.
+#pragma once
+
+#include <map>
+
+#include "base/env.h"
+#include "dht/records.h"
+
+namespace vnetfs::node {
+
+// Of one change, over all its attempts. release() must be awaited if is_claimed().
+class Precedence {
+ public:
+  Precedence(Env& env, dht::Records& records) : env_(env), records_(records) {}
+
+  // Most changes need only one attempt, and do not note what they read.
+  void note_failed_attempt() { has_failed_ = true; }
+  bool has_failed() const { return has_failed_; }
+  // An attempt has found this version of an inode. Claims precedence if that is due.
+  Task<void> note_read(dht::Key inode, dht::Version version, Duration timeout);
+  // What the other change does meanwhile is no reason to claim precedence over it.
+  void note_gave_way();
+
+  bool is_claimed() const;
+  Task<void> release();
+
+ private:
+  struct Seen {
+    dht::Version version = 0;
+    unsigned changes = 0;
+    bool reserved = false;
+  };
+
+  Env& env_;
+  dht::Records& records_;
+  bool has_failed_ = false;
+  std::map<dht::Key, Seen> inodes_;
+};
+
+}  // namespace vnetfs::node
