@@ -30,47 +30,34 @@ std::uint64_t frames_so_far(World& world) {
   return frames;
 }
 
-// Returns the frames that they have taken, together with the routine work of the nodes.
-Task<Result<std::uint64_t>> head_objects(World& world, S3Client& s3, std::string prefix, std::size_t requests) {
-  const std::uint64_t before = frames_so_far(world);
-  for (std::size_t number = 0; number < requests; ++number)
-    CO_RETURN_IF_ERROR(co_await s3.ask("HEAD", prefix + key_of_number(number), ""));
-  co_return frames_so_far(world) - before;
-}
-
-// One client reads as fast as it can. That splits the bucket only if this would spread its reads.
-Task<Status> read_until_split(Run& run, Env& env, S3Client& s3) {
+Task<Status> count_frames_of_reads(Run& run, Env& env, S3Client& s3) {
   constexpr std::size_t kHeads = 10 * kSplitObjects;
-  const bool nested = run.seed() % 4 == 0;
-  const std::string prefix = nested ? "/prefix" : "";
   for (std::size_t number = 0; number < kSplitObjects; ++number)
-    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", prefix + key_of_number(number), "content"));
-  std::size_t parts = 1;
-  for (const Instant end = env.now() + seconds(3); parts == 1 && env.now() < end;) {
-    CO_RETURN_IF_ERROR(co_await head_objects(run.world(), s3, prefix, kHeads));
-    CO_ASSIGN_OR_RETURN(parts, co_await count_parts(*s3.library, "/bucket"));
-  }
-  if ((parts == 1) != nested) co_return features::violation("the bucket has " + std::to_string(parts) + " parts");
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", key_of_number(number), "content"));
   // The gateway and the leaders have to learn of the parts first.
   for (int attempt = 0; attempt < 10; ++attempt) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-    CO_ASSIGN_OR_RETURN(const std::uint64_t frames, co_await head_objects(run.world(), s3, prefix, kHeads));
-    if (frames < 2 * kHeads + kHeads / 8) co_return Status();
+    CO_ASSIGN_OR_RETURN(const std::size_t parts, co_await count_parts(*s3.library, "/bucket"));
+    const std::uint64_t before = frames_so_far(run.world());
+    for (std::size_t number = 0; number < kHeads; ++number)
+      CO_RETURN_IF_ERROR(co_await s3.ask("HEAD", key_of_number(number), ""));
+    // The margin is for the routine work of the nodes.
+    if (parts > 1 && frames_so_far(run.world()) - before < 2 * kHeads + kHeads / 8) co_return Status();
   }
   co_return features::violation("a HEAD takes more than one request to a leader");
 }
 
-void busy_reads(Run& run) {
+void split_costs(Run& run) {
   WorldOptions options;
   options.ordinary_settings = true;
   options.network.latency = {microseconds(60), Duration(0), 0, Duration(0)};
   options.network.read_splits = 0;
   options.network.writes_now = true;
   run.make_world(options);
-  run_in_bucket(run, std::bind_front(read_until_split, std::ref(run)), nullptr, {.nodes = 5});
+  run_in_bucket(run, std::bind_front(count_frames_of_reads, std::ref(run)), nullptr, {.nodes = 5, .part_entries = 4});
 }
 
-const Registration busy_reads_registration("busy-reads", "many reads spread a bucket over several leaders", busy_reads);
+const Registration split_costs_registration("split-costs", "the leader of a part answers a read alone", split_costs);
 
 // Two directories have the name of the bucket in turns. Each of their files has its directory's own name as content.
 struct SwappedBuckets {

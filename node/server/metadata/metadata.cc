@@ -94,8 +94,8 @@ Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher
   metadata->server_ =
       std::make_unique<dht::RecordsServer>(env, membership.id(), *metadata->host_, metadata->table_, address_of);
   metadata->server_->serve_records(dispatcher);
-  metadata->paths_ = std::make_unique<PathReader>(env, dispatcher, *metadata->host_, membership.peers(),
-                                                  metadata->table_, metadata->rates_, address_of);
+  metadata->paths_ =
+      std::make_unique<PathReader>(env, dispatcher, *metadata->host_, membership.peers(), metadata->table_, address_of);
   metadata->port_.set_local(membership.id(), metadata->server_.get());
   metadata->open_leases(dispatcher, address_of);
   dht::LogHistory& history = *metadata;

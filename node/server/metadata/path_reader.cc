@@ -195,8 +195,8 @@ Task<Status> walk_unless_late(Env& env, const LedPartition& led, const PartQuery
 }  // namespace
 
 PathReader::PathReader(Env& env, net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
-                       const dht::PartitionTable& table, PartitionRates& rates, dht::AddressOf address_of)
-    : env_(env), host_(host), peers_(peers), table_(table), rates_(rates), address_of_(std::move(address_of)) {
+                       const dht::PartitionTable& table, dht::AddressOf address_of)
+    : env_(env), host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
   dispatcher.on<net::ReadPath>(
       [this](net::RequestContext, net::ReadPathRequest request) { return read(std::move(request)); });
   dispatcher.on<net::WalkObjects>([this](net::RequestContext context, net::WalkObjectsRequest request) {
@@ -241,9 +241,7 @@ std::optional<CachedFile> PathReader::read_in_whole(const TopPath& path, bool co
   if (!state) return std::nullopt;
   PathWalk walk(*state, table_.partitions(), header->version);
   if (!walk.has_name_in_root(header->directory, path.top)) return std::nullopt;
-  std::optional<CachedFile> file = walk.read_file(header->directory, path.below, content);
-  if (file) count_read(path, header->directory, *state, *file);
-  return file;
+  return walk.read_file(header->directory, path.below, content);
 }
 
 // An entry is in only one part, so one that is found here is current even while a split moves others.
@@ -256,14 +254,7 @@ std::optional<CachedFile> PathReader::read_in_part(const TopPath& path, bool con
   if (!state) return std::nullopt;
   PathWalk walk(*state, table_.partitions(), 0);
   if (!walk.has_part_header(key, confirmed->header)) return std::nullopt;
-  std::optional<CachedFile> file = walk.read_file(key, path.below, content);
-  if (file) count_read(path, top->directory, *state, *file);
-  return file;
-}
-
-// Files in subdirectories do not count: after a split, their paths would take a second leader besides this one.
-void PathReader::count_read(const TopPath& path, const Id& directory, const dht::Partition& state, CachedFile& file) {
-  if (!path.below.contains('/') && rates_.note_read(state.number(), env_.now())) file.busy_directory = directory;
+  return walk.read_file(key, path.below, content);
 }
 
 // Also brings the header into the cache.

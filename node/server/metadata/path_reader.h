@@ -10,7 +10,6 @@
 #include "dht/partition/partition.h"
 #include "dht/records_client/partition_table.h"
 #include "net/dispatcher.h"
-#include "node/server/metadata/partition_rates.h"
 #include "node/server/namespace/path_source.h"
 
 namespace vnetfs::node {
@@ -19,7 +18,7 @@ class PathReader final : public PathSource {
  public:
   // The arguments must outlive it. Registers its message handlers, so the dispatcher must not be in use yet.
   PathReader(Env& env, net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
-             const dht::PartitionTable& table, PartitionRates& rates, dht::AddressOf address_of);
+             const dht::PartitionTable& table, dht::AddressOf address_of);
 
   Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, const DirectoryParts& parts,
                                         Duration timeout) override;
@@ -43,7 +42,6 @@ class PathReader final : public PathSource {
   };
   std::optional<CachedFile> read_in_whole(const TopPath& path, bool content);
   std::optional<CachedFile> read_in_part(const TopPath& path, bool content, const DirectoryParts& parts);
-  void count_read(const TopPath& path, const Id& directory, const dht::Partition& state, CachedFile& file);
   // The version of the header of a part; 0 unless this node leads it.
   Task<dht::Version> led_part_version(Id partition_key);
 
@@ -60,7 +58,6 @@ class PathReader final : public PathSource {
   dht::groups::Host& host_;
   net::Peers& peers_;
   const dht::PartitionTable& table_;
-  PartitionRates& rates_;
   const dht::AddressOf address_of_;
   static constexpr std::size_t kTopDirectoriesMax = 4096;
   struct TopDirectory {

@@ -44,16 +44,6 @@ Task<Result<std::vector<Slot>>> Tree::slots(FoundDirectory directory, std::vecto
   co_return slots;
 }
 
-std::optional<CachedFile> Tree::read_cached(std::string_view path, bool content) {
-  if (options_.paths == nullptr) return std::nullopt;
-  std::optional<CachedFile> file = options_.paths->read_cached(path, content, parts_);
-  if (file && file->busy_directory) {
-    const EntryLocation location = parts_.locate(*file->busy_directory, std::string(path.substr(path.rfind('/') + 1)));
-    if (needs_more_parts(location)) begin_maintenance(location, true);
-  }
-  return file;
-}
-
 Task<Result<Inode>> Tree::lookup(FoundDirectory directory, std::string name, Duration timeout,
                                  std::optional<Slot> known, std::optional<Id> file, std::optional<LeaseReader> reader) {
   TreeTransaction tx(*this, timeout);

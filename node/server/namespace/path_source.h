@@ -19,7 +19,6 @@ struct CachedFile {
   std::optional<ByteVector> content;                     // of a small file, if it was asked for
   std::optional<Task<Result<ByteVector>>> read_content;  // in place of that, if it is on the disk
   bool has_chunks = false;
-  std::optional<Id> busy_directory;  // that of the file, if splitting it would spread many reads
 };
 
 class PathSource {

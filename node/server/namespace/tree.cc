@@ -184,17 +184,10 @@ void Tree::entry_made(const EntryLocation& location) {
   const bool check_size =
       location.old_partition_key.has_value() || env_.random().below(options_.parts.count_one_in) == 0;
   // Chance picks the parts that make a partition busy.
-  const bool busy = needs_more_parts(location) && env_.random().below(options_.parts.busy_one_in) == 0;
-  if (check_size || busy) begin_maintenance(location, busy);
-}
-
-bool Tree::needs_more_parts(const EntryLocation& location) const {
-  return options_.parts_if_busy &&
-         (std::size_t(2) << location.part.depth) <= options_.parts_if_busy(location.partition_key);
-}
-
-void Tree::begin_maintenance(const EntryLocation& location, bool busy) {
-  if (maintained_.size() >= kMaintainedMax || group_.cancelled()) return;
+  const bool busy = options_.parts_if_busy &&
+                    (std::size_t(2) << location.part.depth) <= options_.parts_if_busy(location.partition_key) &&
+                    env_.random().below(options_.parts.busy_one_in) == 0;
+  if (!(check_size || busy) || maintained_.size() >= kMaintainedMax || group_.cancelled()) return;
   const Id part = location.old_partition_key.value_or(location.partition_key);
   if (maintained_.insert(part).second) group_.spawn(maintain(part, location.directory, location.name, busy));
 }

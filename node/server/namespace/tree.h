@@ -73,8 +73,6 @@ class Tree {
   // The slot of the first name, and of those that follow, each in the directory that the one before refers to, as far
   // as they can be read at once.
   Task<Result<std::vector<Slot>>> slots(FoundDirectory directory, std::vector<std::string> names, Duration timeout);
-  // See PathSource. Also splits a directory that is read very often.
-  std::optional<CachedFile> read_cached(std::string_view path, bool content);
   // The inode of the name. `known`: its slot, if the caller has just read it. `file`: the file that had this name; if
   // it has lost it, but has an inode record of its own, that one is returned.
   Task<Result<Inode>> lookup(FoundDirectory directory, std::string name, Duration timeout,
@@ -171,8 +169,6 @@ class Tree {
   std::uint64_t first_version();
 
  private:
-  bool needs_more_parts(const EntryLocation& location) const;  // to spread its load
-  void begin_maintenance(const EntryLocation& location, bool busy);
   Task<void> maintain(Id part, Id directory, std::string name, bool busy);
 
   Env& env_;

@@ -141,11 +141,13 @@ Task<Result<net::FindObjectResponse>> search_object(FileService& service, const 
 
 std::optional<CachedFile> find_cached(FileService& service, const net::PeerInfo& client,
                                       const net::FindObjectRequest& request) {
+  Tree& tree = service.names().tree();
+  PathSource* paths = tree.options().paths;
   const auto* rights = dynamic_cast<const Rights*>(client.rights.get());
-  if (!rights || service.may_be_snapshot(request.path)) return std::nullopt;
+  if (!paths || !rights || service.may_be_snapshot(request.path)) return std::nullopt;
   // A path that is not normalized may pass this check, but is not found.
   if (!rights->allow(Permission::read, request.path)) return std::nullopt;
-  return service.names().tree().read_cached(request.path, request.content);
+  return paths->read_cached(request.path, request.content, tree.parts());
 }
 
 // Most requests reach the leader, which has the file in memory. They need neither a path resolution nor a transaction.
