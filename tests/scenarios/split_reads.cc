@@ -38,11 +38,14 @@ Task<Status> count_frames_of_reads(Run& run, Env& env, S3Client& s3) {
   for (int attempt = 0; attempt < 10; ++attempt) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
     CO_ASSIGN_OR_RETURN(const std::size_t parts, co_await count_parts(*s3.library, "/bucket"));
-    const std::uint64_t before = frames_so_far(run.world());
-    for (std::size_t number = 0; number < kHeads; ++number)
+    std::size_t dearer = 0;
+    for (std::size_t number = 0; number < kHeads; ++number) {
+      const std::uint64_t before = frames_so_far(run.world());
       CO_RETURN_IF_ERROR(co_await s3.ask("HEAD", key_of_number(number), ""));
-    // The margin is for the routine work of the nodes.
-    if (parts > 1 && frames_so_far(run.world()) - before < 2 * kHeads + kHeads / 8) co_return Status();
+      dearer += frames_so_far(run.world()) - before > 2;
+    }
+    // Routine work falls into a few requests, but fewer than those for any one object.
+    if (parts > 1 && dearer < kHeads / kSplitObjects) co_return Status();
   }
   co_return features::violation("a HEAD takes more than one request to a leader");
 }
