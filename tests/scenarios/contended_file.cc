@@ -2,6 +2,7 @@
 // partitions, moves and removes them. That takes longer than a commit of the writer. Both must get on; and when nodes
 // fail, each acknowledged append must be there exactly once.
 #include <set>
+#include <utility>
 
 #include "base/endian.h"
 #include "tests/scenarios/full_node.h"
@@ -17,28 +18,42 @@ constexpr Duration kContendedTimeout = seconds(30);
 constexpr std::uint64_t kOvertakingCommitsMax = 1000;
 const std::string kContendedPath = "/near/file";
 
+// What the program does again and again.
+enum class Contender : std::uint8_t { replace, append, change_mode, count };
+
 // Lives outside the world.
 struct ContendedFile {
   Run& run;
   ClusterPlan plan;
   node::AccessKeyText key;
-  bool replaced = false;  // each change replaces the file instead of appending to it
+  Contender contender = Contender::append;
   std::set<std::uint64_t> acknowledged;
   std::uint64_t overtaking_max = 0;
   bool faulty = false, ended = false, writer_ended = false;
   std::optional<Status> result;
 };
 
+Task<Result<node::Inode>> set_some_mode(FullClient& client, std::uint64_t number) {
+  node::AttributeChange change;
+  change.mode = static_cast<std::uint32_t>(number % 0777);
+  return client.names.set(kContendedPath, false, std::move(change), kContendedTimeout);
+}
+
+Task<Result<node::Inode>> change_once(FullClient& client, const ContendedFile& file, std::uint64_t number) {
+  if (file.contender == Contender::change_mode && !file.acknowledged.empty())
+    co_return co_await set_some_mode(client, number);
+  const node::StoreOptions options;
+  const ByteVector record = encode(number);
+  node::MemorySource source(record);
+  if (file.contender == Contender::replace) co_return co_await client.storer.store(kContendedPath, source, options);
+  co_return co_await client.storer.write(kContendedPath, node::Storer::kAtEnd, source, options);
+}
+
 Task<void> write_without_pause(Env& env, ContendedFile* file) {
   FullClient client(env, file->plan, file->key);
-  const node::StoreOptions options;
   (void)(co_await client.session.connect(kContendedTimeout)).ok();
   for (std::uint64_t number = 0; !file->ended; ++number) {
-    const ByteVector record = encode(number);
-    node::MemorySource source(record);
-    auto writing = file->replaced ? client.storer.store(kContendedPath, source, options)
-                                  : client.storer.write(kContendedPath, node::Storer::kAtEnd, source, options);
-    const auto written = co_await std::move(writing);
+    const auto written = co_await change_once(client, *file, number);
     if (written.is(Code::cancelled)) break;
     if (written.ok()) file->acknowledged.insert(number);
     if (!written.ok() && !file->faulty)
@@ -61,13 +76,29 @@ Task<Status> call_beside_writer(ContendedFile& file, const char* name, Task<Stat
   co_return Error(Code::timed_out, std::string(name) + " has waited for " + std::to_string(overtaking) + " commits");
 }
 
+// As a gateway sets the tags of an object.
+Task<Status> set_if_unchanged(FullClient& client) {
+  for (unsigned attempt = 0;; ++attempt) {
+    CO_ASSIGN_OR_RETURN(const node::Inode seen, co_await client.names.stat(kContendedPath, false, kContendedTimeout));
+    node::Change change = client.names.change(kContendedTimeout);
+    change.only_if.version = seen.version;
+    change.contended = attempt >= 4;
+    node::op::SetAttributes set;
+    set.attributes.gid = attempt;
+    const Status done = co_await client.files.apply_for_status(kContendedPath, std::move(set), std::move(change));
+    if (!done.is(Code::precondition_failed)) co_return done;
+  }
+}
+
 Task<Status> change_names(Env& env, ContendedFile& file, FullClient& client, int round) {
   for (const std::size_t enough = file.acknowledged.size() + 3; file.acknowledged.size() < enough;)
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(5)));
   const std::string far = "/far/" + std::to_string(round), near = "/near/" + std::to_string(round);
   node::RemoteNamespace& names = client.names;
-  auto naming = file.replaced ? names.rename(kContendedPath, far, true, kContendedTimeout)
-                              : node::without_response(names.link(kContendedPath, far, kContendedTimeout));
+  CO_RETURN_IF_ERROR(co_await call_beside_writer(file, "a conditional change", set_if_unchanged(client)));
+  auto naming = file.contender == Contender::replace
+                    ? names.rename(kContendedPath, far, true, kContendedTimeout)
+                    : node::without_response(names.link(kContendedPath, far, kContendedTimeout));
   CO_RETURN_IF_ERROR(co_await call_beside_writer(file, "a new name", std::move(naming)));
   CO_RETURN_IF_ERROR(co_await call_beside_writer(file, "a move", names.rename(far, near, true, kContendedTimeout)));
   co_return co_await call_beside_writer(file, "a removal",
@@ -76,7 +107,7 @@ Task<Status> change_names(Env& env, ContendedFile& file, FullClient& client, int
 
 Task<Status> check_appends(Env& env, ContendedFile& file, FullClient& client) {
   while (!file.writer_ended) CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
-  if (file.replaced) co_return Status();
+  if (file.contender != Contender::append) co_return Status();
   node::MemorySink sink;
   const node::FetchOptions options;
   CO_RETURN_IF_ERROR(co_await client.fetcher.fetch(kContendedPath, sink, options));
@@ -122,7 +153,8 @@ void contended_file(Run& run) {
   WorldOptions options;
   options.buggify_sites = 0.25;
   World& world = run.make_world(options);
-  ContendedFile file{.run = run, .replaced = run.seed() % 3 == 0};
+  ContendedFile file{.run = run,
+                     .contender = static_cast<Contender>(run.seed() % std::to_underlying(Contender::count))};
   file.key = start_cluster(world, file.plan);
   if (world.failure() != FailureKind::none) return;
   world.run_for(seconds(15));  // replicas and leaderships spread

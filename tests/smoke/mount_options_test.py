@@ -20,6 +20,7 @@ import threading
 import time
 
 from cluster import Cluster, CommandFailed, until
+from mount_contention import beside_syncs
 from mount_test import SKIPPED
 from mount_trouble import paused
 from mounts import expect, fails, mount_processes, read, write
@@ -578,7 +579,7 @@ def main():
                                      (unnamed, one, two), (overlay, cluster, one, two), (own_pages, one), (other_owner, cluster, one),
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
                                      (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster),
-                                     (patched_pages, cluster, one, two), (beside_writer, cluster, one),
+                                     (patched_pages, cluster, one, two), (beside_writer, cluster, one), (beside_syncs, cluster, one),
                                      (kernel_requests, cluster), (relaxed, cluster, one), (copied_tree, cluster),
                                      (git_commit, cluster, one), (many_names, cluster)):
                 part(*arguments)

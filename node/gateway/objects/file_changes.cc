@@ -35,8 +35,11 @@ Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file)
   return send_change(client, file.path, node::op::Remove(), if_unchanged(client, file));
 }
 
-Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes) {
-  return send_change(client, file.path, node::op::SetAttributes{std::move(attributes)}, if_unchanged(client, file));
+Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes,
+                           bool contended) {
+  node::Change change = if_unchanged(client, file);
+  change.contended = contended;
+  return send_change(client, file.path, node::op::SetAttributes{std::move(attributes)}, std::move(change));
 }
 
 Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to) {

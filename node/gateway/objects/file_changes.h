@@ -27,9 +27,13 @@ class ConflictLoop {
   // Precedes an attempt. The pauses and the time limit begin with the third call. `busy` after the limit.
   Task<Status> next(const char* message = "other clients change the object all the time; try again");
   unsigned calls() const { return calls_; }
+  // See node::Change::contended.
+  bool is_contended() const { return calls_ > kContendedAfter; }
   void restart() { calls_ = 0; }
 
  private:
+  static constexpr unsigned kContendedAfter = 4;
+
   Env& env_;
   const Duration limit_;
   unsigned calls_ = 0;
@@ -38,7 +42,8 @@ class ConflictLoop {
 
 // These fail with `precondition_failed` if the file has changed or is gone.
 Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file);
-Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes);
+Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes,
+                           bool contended = false);
 // This one also if the directory of `to` is missing.
 Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to);
 

@@ -28,7 +28,7 @@ Task<Reply> change_object_lock(S3Request& request, ObjectFile object, node::Lock
     CO_EXPLAIN_IF_ERROR(co_await loop.next(), s3::kNoSuchKey);
     node::AttributeChange change;
     change.lock = lock;
-    const Status set = co_await set_unchanged(request.client, object, std::move(change));
+    const Status set = co_await set_unchanged(request.client, object, std::move(change), loop.is_contended());
     if (set.ok()) break;
     // The path may belong to another version by now.
     if (!set.is(Code::precondition_failed)) co_return explain(set.error(), s3::kNoSuchKey);

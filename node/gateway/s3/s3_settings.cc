@@ -99,7 +99,7 @@ Task<Reply> set_attribute_of(S3Request& request, ObjectFile holder, std::string_
     Status set = co_await loop.next();
     // The path may belong to another version by now.
     if (set.ok() && (!value.empty() || !change.xattrs_gone.empty()))
-      set = co_await set_unchanged(request.client, holder, std::move(change));
+      set = co_await set_unchanged(request.client, holder, std::move(change), loop.is_contended());
     if (set.is(Code::precondition_failed)) {
       CO_RETURN_IF_REFUSED(co_await find_holder(request, holder));
       continue;

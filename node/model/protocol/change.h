@@ -97,12 +97,15 @@ struct Change {
   LockChange lock;
   // Lets a mirror change its target, and nothing else. That of the first change applies to a whole batch.
   std::uint64_t mirror_token = 0;
+  // The condition on the version has failed several times. If it does so again, other changes of the file give way to
+  // the client's next attempt for a moment.
+  bool contended = false;
   Change() {}
   // The time of change that a file gets.
   FileTime time_of_change(const Inode& file, FileTime now) const;
   // The timeout is that of the request, and the other fields are set by the node.
   VORTEX_FIELDS(only_if, operation, is_retry, interface, exact_label, kExtensions, lease, unnamed, in_place, lock,
-                mirror_token)
+                mirror_token, contended)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);

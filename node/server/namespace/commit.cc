@@ -19,6 +19,18 @@ bool is_directory_lease(const dht::Key& key) {
   return name_in(key, RecordKind::write_lease) || name_in(key, RecordKind::exclusive_lease);
 }
 
+bool is_visible(const NamespacePlan& plan) {
+  return std::ranges::any_of(plan.changes(),
+                             [](const PlannedChange& change) { return change.action != Action::internal; });
+}
+
+// The change that has precedence may be waiting for a fold, or for the end of a lease. One that may have been executed
+// has to find that out.
+bool may_give_way(const TreeTransaction& tx, const NamespacePlan& plan, const Change& change) {
+  if (tx.precedence == nullptr || tx.precedence->is_claimed()) return false;
+  return is_visible(plan) && !change.lease && !change.is_retry && !tx.unknown;
+}
+
 // Such a directory comes or goes with the change of a file. The holder of a lease would not learn of that.
 bool changes_hidden_directory(const NamespacePlan& plan) {
   return std::ranges::any_of(plan.writes(), [](const dht::Write& write) {
@@ -139,8 +151,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   require_own_leases(batch);
   const bool is_transaction = !in_one_partition(batch, tree_.options());
   bool may_have_quotas = !tree_.options().trash.partitions;
-  auto is_visible = [](const PlannedChange& change) { return change.action != Action::internal; };
-  if (permitted.ok() && std::ranges::any_of(plan.changes(), is_visible) && tree_.options().trash.partitions) {
+  if (permitted.ok() && is_visible(plan) && tree_.options().trash.partitions) {
     CO_RETURN_IF_ERROR(first_bin(tree_));
     CHECK_MSG(!batch.writes.empty(), "a change is described, but nothing is written");
     outcome.rules_bin = tree_.partition_keys().bin_near(batch.writes.front().key.partition_key);
@@ -171,7 +182,8 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   if (space.is(Code::cancelled)) co_return space.error();
   if (!space.ok()) co_return co_await refuse_if_current(records_, std::move(batch), space.error(), left());
   auto committed = co_await records_.commit(std::move(batch), left());
-  outcome.gave_way = committed.is(Code::in_use);
+  outcome.gave_way = precedence != nullptr && committed.is(Code::in_use);
+  if (outcome.gave_way) precedence->note_gave_way();
   co_return committed;
 }
 
@@ -183,6 +195,7 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   co_await find_own_leases(records_, plan, own_leases_, left());
   const bool keeps_leases = !changes_hidden_directory(plan);
   if (!keeps_leases) own_leases_.clear();
+  if (may_give_way(*this, plan, change)) plan.gives_way();
   auto committed = co_await commit_batch(plan, outcome);
   if (outcome.gave_way) co_return outcome;
   if (!committed.ok()) {

@@ -269,9 +269,6 @@ Task<Attempt> try_replace(TreeTransaction& tx, const PutRequest& put, Slot slot)
   if (!content.same) CO_RETURN_IF_ERROR(co_await plan_new_attributes(tx, plan, put, slot, loaded->inode, inode));
   // Changes that free space are possible on a full disk.
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
-  // The change that has precedence may be waiting for a fold, or for the end of a lease.
-  const bool may_wait = !content.same && !change.lease && !tx.precedence->is_claimed();
-  if (may_wait && !change.is_retry && !tx.unknown) plan.gives_way();
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
@@ -284,8 +281,6 @@ Task<Attempt> try_replace(TreeTransaction& tx, const PutRequest& put, Slot slot)
   plan.operation(slot.location, change, inode, tx.now());
   plan.steps(slot.location, content.steps, inode, tx.now());
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
-  if (outcome.gave_way) tx.precedence->note_gave_way();
-  if (outcome.gave_way && content.precedence) co_return Code::precondition_failed;
   if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;

@@ -18,16 +18,14 @@ constexpr Duration kReserveTimeout = milliseconds(500);
 // If the inode changes in spite of a reservation, that may have been refused, or lost with its leader.
 Task<void> Precedence::note_read(dht::Key inode, dht::Version version, Duration timeout) {
   Seen& seen = inodes_.try_emplace(inode, Seen{version}).first->second;
-  if (std::exchange(seen.version, version) != version) {
-    if (++seen.changes <= kChangesTolerated) co_return;
-  } else if (!env_.buggify("change: claim precedence early")) {
-    co_return;
-  }
+  const bool due = std::exchange(seen.version, version) != version && ++seen.changes > kChangesTolerated;
+  if (!due && !claims_at_once_ && !env_.buggify("change: claim precedence early")) co_return;
   seen.reserved = true;
   co_await records_.reserve(std::move(inode), dht::Reserve::begin, std::min(timeout, kReserveTimeout));
 }
 
 void Precedence::note_gave_way() {
+  gave_way_ = true;
   for (Seen& seen : std::views::values(inodes_)) seen.changes = 0;
 }
 

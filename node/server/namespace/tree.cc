@@ -49,8 +49,9 @@ Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, Operation
   co_return inode;
 }
 
+// `caller_waits`: after giving way, since it may hold what the other change needs.
 Task<Result<Inode>> make_attempts(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
-                                  const AttemptFunction& attempt) {
+                                  const AttemptFunction& attempt, bool caller_waits) {
   Tree& tree = tx.tree();
   while (true) {
     std::optional<OperationRecord> before;
@@ -75,6 +76,7 @@ Task<Result<Inode>> make_attempts(TreeTransaction& tx, const ChangeTarget& at, c
       if (!before && !outcome.ok()) co_return std::move(outcome).error();
     }
     if (before) co_return co_await earlier_result(tree, at.directory.id, at.name, *before, tx.left());
+    if (tx.precedence->take_gave_way() && caller_waits) co_return Code::precondition_failed;
     tx.precedence->note_failed_attempt();
     CO_RETURN_IF_ERROR(co_await tx.back_off());
   }
@@ -87,8 +89,10 @@ Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const C
   Precedence own(tree.env(), tree.records());
   TreeTransaction tx(tree, change.timeout);
   tx.precedence = precedence != nullptr ? precedence : &own;
-  Result<Inode> result = co_await make_attempts(tx, at, change, attempt);
-  if (own.is_claimed()) co_await own.release();
+  if (change.contended) own.claim_at_once();
+  Result<Inode> result = co_await make_attempts(tx, at, change, attempt, precedence != nullptr);
+  const bool client_repeats = change.contended && result.is(Code::precondition_failed);
+  if (own.is_claimed() && !client_repeats) co_await own.release();
   co_return result;
 }
 
