@@ -83,7 +83,7 @@ def falsify(path, offset):
     prefix = content[offset:][:72 + 8 * len(range(0, length, BLOCK))]
     shard = content[offset + len(prefix):][:length]
     shard[100] ^= 1
-    shard[52:60] = digest(shard[64:])
+    shard[52:60] = digest(b"".join(digest(shard[max(at, 64):at + BLOCK]) for at in range(0, length, BLOCK)))
     shard[60:64] = digest(shard[:60])[:4]
     prefix[72:80] = digest(shard[:BLOCK])
     prefix[:8] = digest(prefix[8:], xxh3(content[24:40], int(path.name[-10:])))
