@@ -162,6 +162,8 @@ void WriteQueue::submit(Instant now) {
   for (const auto& write : writes_) {
     if (write->state != Write::State::waiting) continue;
     const bool overtakes = write->frees_space && now >= no_reserve_until_;
+    // Without the reserve, a base record would wait in a full log for the space that only it can free.
+    stuck = stuck || (write->frees_space && !overtakes);
     if (stuck && !overtakes) continue;
     if (write->submit(*context_.log, overtakes).ok()) continue;
     if (overtakes) no_reserve_until_ = now + kNoSpaceRetry;
