@@ -94,6 +94,7 @@ Md5::Md5() { MD5_Init(&context_); }
 
 void Md5::update(ByteView bytes, std::span<Sha256* const> stitched) {
   CHECK(stitched.size() <= kStitchedMax);
+  hashed_here.md5 += bytes.size();
   if (stitched.empty() || bytes.size() < 2 * kHashBlock || !can_stitch()) {
     MD5_Update(&context_, bytes.data(), bytes.size());
     for (Sha256* other : stitched) other->update(bytes);

@@ -27,7 +27,7 @@ Id hmac_sha256(ByteView key, ByteView message);
 
 // The bytes that the calling thread has hashed so far. Tests count the passes over data with them.
 struct HashedBytes {
-  std::uint64_t xxh3 = 0, sha256 = 0;
+  std::uint64_t xxh3 = 0, sha256 = 0, md5 = 0;
 };
 HashedBytes hashed_bytes();
 

@@ -173,9 +173,10 @@ void S3Actor::authorize(http::HttpRequest& request) const {
   std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
   signature.time = time.substr(0, time.find('.')) + "Z";
   signature.scope = time.substr(0, time.find('T')) + "/us-east-1/s3/aws4_request";
-  signature.payload = "UNSIGNED-PAYLOAD";
   request.headers.push_back({"x-amz-date", signature.time});
-  request.headers.push_back({"x-amz-content-sha256", signature.payload});
+  if (request.header("x-amz-content-sha256").empty())
+    request.headers.push_back({"x-amz-content-sha256", "UNSIGNED-PAYLOAD"});
+  signature.payload = request.header("x-amz-content-sha256");
   std::ranges::sort(request.headers, {}, &http::HttpField::name);
   std::string names;
   for (const http::HttpField& field : request.headers) {

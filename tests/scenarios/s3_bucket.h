@@ -11,9 +11,11 @@ class S3Client final : public features::S3Actor {
  public:
   S3Client(Env& env, Address gateway, const node::AccessKeyText& key)
       : S3Actor(env, std::move(gateway), features::Key::admin, key) {}
-  // Returns the body of the response. `target`: behind the name of the bucket.
-  Task<Result<std::string>> ask(std::string method, std::string target, std::string body) {
+  // Returns the body of the response. `target`: behind the name of the bucket. `hash`: of a body that is to be signed.
+  Task<Result<std::string>> ask(std::string method, std::string target, std::string body,
+                                std::optional<Id> hash = std::nullopt) {
     http::HttpRequest request = request_for(std::move(method), "/bucket" + target);
+    if (hash) request.headers.push_back({"x-amz-content-sha256", hash->hex()});
     CO_ASSIGN_OR_RETURN(Response response, co_await send(std::move(request), std::move(body)));
     last_etag = response.headers["etag"];
     co_return std::move(response.body);

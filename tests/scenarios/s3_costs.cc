@@ -18,7 +18,8 @@ namespace {
 
 constexpr Duration kCostsLatency = milliseconds(1);
 constexpr std::size_t kCostsRequests = 51, kCostsListed = 600;
-constexpr std::array<std::size_t, 2> kHashedSizes = {2 * kMiB, 9 * kMiB};  // one chunk, and several
+constexpr std::size_t kCostsListings = 15;
+constexpr std::array<std::size_t, 3> kHashedSizes = {kInlineMax, 2 * kMiB, 9 * kMiB};  // no chunk, one, and several
 
 // Round trips include the client's. Calls are those that read or write a connection, and all calls of a disk.
 // Allocations include those of the simulator and the client. KiB are those that nodes and gateway send each other.
@@ -36,7 +37,7 @@ struct CostedRequest {
 };
 
 const std::vector<CostedRequest> kCostedRequests = {
-    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 590, 18, 16}},
+    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 590, 18, 12}},
     {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 3, 22, 660, 19, 22}},
     {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 3, 24, 810, 19, 36}},
     {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 3, 24, 1730, 26, 160}},
@@ -54,11 +55,10 @@ const std::vector<CostedRequest> kCostedRequests = {
 // The records have left the buffers, and the contents are in a file of their own.
 const CostedRequest kCostedInTables = {"GET from tables", "GET", "/old/#", 0, {2, 2, 0, 0, 8, 265, 6, 4}};
 
-// There are few of each, so their median may include the syncs of a checkpoint.
 const std::vector<CostedRequest> kCostedListings = {
-    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 12, 0, 3, 24, 1130, 42, 2}},
-    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 3, 24, 2500, 45, 2}},
-    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 3, 24, 1020, 12, 2}},
+    {"list keys", "GET", "?list-type=2&prefix=plain/", 0, {3, 6, 0, 0, 24, 1130, 42, 2}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 6, 0, 0, 24, 2500, 45, 2}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 6, 0, 0, 24, 1020, 12, 2}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
@@ -124,7 +124,7 @@ Task<Result<Costs>> costs_of(Env& env, World& world, S3Client& s3, const CostedR
 Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& kind, std::string& exceeded) {
   World& world = run.world();
   std::vector<Costs> all;
-  const std::size_t requests = kind.target.starts_with('?') ? 3 : kCostsRequests;
+  const std::size_t requests = kind.target.starts_with('?') ? kCostsListings : kCostsRequests;
   for (std::size_t number = 0; number < requests; ++number) {
     CO_ASSIGN_OR_RETURN(all.emplace_back(), co_await costs_of(env, world, s3, kind, number));
   }
@@ -139,21 +139,43 @@ Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& 
   co_return Status();
 }
 
-// How often the bytes of an upload are hashed. The gateway takes one SHA-256, and it and each of the three holders one
-// XXH3.
-Task<Status> check_passes(Run& run, Env& env, S3Client& s3, std::size_t size, std::string& exceeded) {
-  constexpr std::uint64_t kSha256Max = 1, kXxh3Max = 4;
+// How often the bytes of an upload are hashed. The gateway takes one MD5, one SHA-256, and another for a signature. For
+// chunks, it and each of the three holders take one XXH3.
+Task<Status> check_passes(Run& run, Env& env, S3Client& s3, std::size_t size, bool signs, std::string& exceeded) {
+  constexpr std::uint64_t kPercentForHeaders = 5;
   std::string body(size, 0);
   env.random().fill(MutableBytes(reinterpret_cast<std::uint8_t*>(body.data()), body.size()));
+  const std::optional<Id> hash = signs ? std::optional(sha256(as_bytes(body))) : std::nullopt;
+  const std::string target = "/flat/hashed-" + std::to_string(size) + (signs ? "-signed" : "");
   const HashedBytes before = hashed_bytes();
-  CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/hashed-" + std::to_string(size), std::move(body)));
+  CO_RETURN_IF_ERROR(co_await s3.ask("PUT", target, std::move(body), hash));
   const HashedBytes after = hashed_bytes();
-  const std::uint64_t sha256s = (after.sha256 - before.sha256) / size, xxh3s = (after.xxh3 - before.xxh3) / size;
-  const std::string name = "PUT " + std::to_string(size / kMiB) + " MiB: passes of ";
-  run.measure(name + "SHA-256", sha256s);
-  run.measure(name + "XXH3", xxh3s);
-  if (sha256s > kSha256Max) exceeded += name + "SHA-256: " + std::to_string(sha256s) + ". ";
-  if (xxh3s > kXxh3Max) exceeded += name + "XXH3: " + std::to_string(xxh3s) + ". ";
+  auto check = [&](const char* function, std::uint64_t bytes, std::uint64_t passes_max) {
+    const std::string name =
+        "PUT " + std::to_string(size / kKiB) + (signs ? " KiB, signed: " : " KiB: ") + function + ", % of the size";
+    const std::uint64_t percent = 100 * bytes / size;
+    run.measure(name, percent);
+    if (percent > 100 * passes_max + kPercentForHeaders) exceeded += name + ": " + std::to_string(percent) + ". ";
+  };
+  check("MD5", after.md5 - before.md5, 1);
+  check("SHA-256", after.sha256 - before.sha256, signs ? 2 : 1);
+  if (size > kInlineMax) check("XXH3", after.xxh3 - before.xxh3, 4);
+  co_return Status();
+}
+
+// A checkpoint of each partition that has changed a little would take several syncs on each node.
+Task<Status> check_syncs_after_load(Run& run, Env& env, S3Client& s3, std::string& exceeded) {
+  constexpr std::uint64_t kSyncsMax = 100, kBuckets = 64;
+  for (std::size_t number = 0; number < kBuckets; ++number) {
+    const std::string bucket = "-" + std::to_string(number);
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", bucket, ""));
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", bucket + "/object", std::string(8 * kKiB, 'o')));
+  }
+  const std::uint64_t before = costs_so_far(run.world())[3];
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(60)));
+  const std::uint64_t syncs = costs_so_far(run.world())[3] - before;
+  run.measure("syncs after small changes in many partitions", syncs);
+  if (syncs > kSyncsMax) exceeded += "syncs after small changes in many partitions: " + std::to_string(syncs) + ". ";
   co_return Status();
 }
 
@@ -209,12 +231,13 @@ std::string large_cors_document() {
 }
 
 Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
+  std::string exceeded;
+  CO_RETURN_IF_ERROR(co_await check_syncs_after_load(run, env, s3, exceeded));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "?cors", large_cors_document()));
   for (std::size_t number = 0; number < kCostsListed; ++number)
     CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/listed/" + std::to_string(number) + "/data", ""));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/stays", ""));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/own/stays", ""));
-  std::string exceeded;
   for (const CostedRequest& kind : kCostedRequests)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
   for (std::size_t number = 0; number < kCostsListed; ++number)
@@ -225,7 +248,9 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
   CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
   for (const CostedRequest& kind : kCostedWithVersions)
     CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
-  for (const std::size_t size : kHashedSizes) CO_RETURN_IF_ERROR(co_await check_passes(run, env, s3, size, exceeded));
+  for (const std::size_t size : kHashedSizes)
+    for (const bool signs : {false, true})
+      CO_RETURN_IF_ERROR(co_await check_passes(run, env, s3, size, signs, exceeded));
   CO_RETURN_IF_ERROR(co_await check_costs_in_tables(run, env, s3, exceeded));
   co_return exceeded.empty() ? Status() : features::violation(exceeded);
 }
