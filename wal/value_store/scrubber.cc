@@ -40,6 +40,10 @@ class Scrub {
       if (segment->number >= number && segment->durable > kSegmentHeaderBytes) return segment;
     return nullptr;
   }
+  // The busier the disk is, the more often a read of the scrub ends while a client waits.
+  Task<Status> pay_for(std::uint64_t bytes) {
+    return rate_.take(static_cast<double>(bytes) / (core_.foreground == 0 ? options_.speedup_when_idle : 1));
+  }
   Task<Status> read_segment(std::shared_ptr<Segment> segment, std::uint64_t begin);
   Task<Status> verify_record(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item);
   Task<Status> cross_check(Id id, std::uint16_t form);
@@ -73,11 +77,11 @@ Task<Status> Scrub::read_segment(std::shared_ptr<Segment> segment, std::uint64_t
     if (std::uint64_t due = scanner.bytes_read() - paid; due >= kWindowBytes) {
       paid += due;
       if (options_.on_position) options_.on_position(ScrubPosition{segment->number, scanner.position()});
-      CO_RETURN_IF_ERROR(co_await rate_.take(static_cast<double>(due)));
+      CO_RETURN_IF_ERROR(co_await pay_for(due));
     }
   }
   report_.bytes += scanner.bytes_read();
-  co_return co_await rate_.take(static_cast<double>(scanner.bytes_read() - paid));
+  co_return co_await pay_for(scanner.bytes_read() - paid);
 }
 
 Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item) {

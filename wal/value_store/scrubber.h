@@ -17,7 +17,8 @@ struct ScrubPosition {
 
 struct ScrubOptions {
   ScrubPosition from;
-  double bytes_per_second = 0;  // 0: unlimited
+  double bytes_per_second = 0;   // 0: unlimited
+  double speedup_when_idle = 1;  // while no client uses the store
   // Reports progress, on the loop thread.
   std::function<void(ScrubPosition)> on_position;
   // Returns whether a value matches its id. Called on the pool for every value with valid checksums. A value that does

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/log.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -9,6 +11,8 @@ namespace {
 constexpr std::size_t kPositionFileMax = 256;
 constexpr std::string_view kPositionContext = "scrub";
 constexpr Duration kScrubPeriod = std::chrono::hours(24 * 14), kSavePositionEvery = seconds(60);
+// Without clients, a regular pass ends after this time. Then the disk can sleep for the rest of the period.
+constexpr Duration kScrubLastsWhenIdle = kScrubPeriod / 7;
 // The lowest rate, so that a pass over little data does not take weeks.
 constexpr double kScrubRateMin = 256.0 * kKiB;
 // The rate of a pass that an administrator has requested.
@@ -75,6 +79,7 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   double live = static_cast<double>(store_.stats().stored_bytes);
   options.bytes_per_second = std::max(kScrubRateMin, live / to_seconds(kScrubPeriod));
   if (asked) options.bytes_per_second = kScrubRateRequested;
+  options.speedup_when_idle = std::max(1.0, live / to_seconds(kScrubLastsWhenIdle) / options.bytes_per_second);
   options.on_position = [this](wal::values::ScrubPosition position) {
     job_.note_progress();
     env_.stay_awake();

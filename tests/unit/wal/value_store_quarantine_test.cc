@@ -154,4 +154,31 @@ TEST_CASE("a segment is reclaimed only after its quarantined copy was erased") {
   EXPECT(rig.world.run_until(reclaimed, seconds(60)));
 }
 
+TEST_CASE("a scrub is faster while no client uses the store") {
+  StoreRig rig;
+  REQUIRE(rig.open().ok());
+  for (std::uint64_t n = 0; n < 22; ++n) REQUIRE(rig.put(model_id(n), ByteVector(kMiB, 1)).ok());
+  REQUIRE(rig.sync().ok());
+  ScrubOptions options;
+  options.bytes_per_second = kMiB;
+  options.speedup_when_idle = 5;
+  auto time_of_scrub = [&] {
+    const Instant begun = rig.machine.env().now();
+    REQUIRE(rig.run([&](Env&) { return rig.store->scrub(options); }).ok());
+    return rig.machine.env().now() - begun;
+  };
+  const Duration alone = time_of_scrub();
+
+  auto keep_storing = [](ValueStore& store) -> Task<void> {
+    Status synced;
+    for (std::uint64_t n = 100; synced.ok(); ++n) {
+      const auto put = co_await store.put(model_id(n), Buffer::copy_of(ByteVector(10, 1)), 0);
+      if (!put.ok()) break;
+      synced = co_await store.sync();
+    }
+  };
+  rig.machine.spawn(keep_storing(*rig.store));
+  EXPECT(time_of_scrub() > 4 * alone);
+}
+
 }  // namespace vnetfs::wal::values
