@@ -41,7 +41,7 @@ def machine_seconds():
 class Round:
     def __init__(self, options, name, turn):
         self.options, self.name, self.system = options, name, SYSTEMS[name]
-        self.rows = [row for row in self.system.rows or ROWS if row in options.rows]
+        self.rows = [row for row in ROWS if row in options.rows and (self.system.lists or not ROWS[row].listed)]
         ports, first = S3_PORTS[:self.system.nodes], turn % self.system.nodes
         self.ports = ports[first:] + ports[:first]  # a single client uses another node in each round
         self.cluster = self.version = self.start_seconds = None

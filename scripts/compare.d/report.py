@@ -136,7 +136,7 @@ def panel(results, systems, row, label, x, y):
 
 def chart(results):
     """A panel for each row, with a bar for each system of three nodes that runs all rows."""
-    systems = [name for name in results.systems if not SYSTEMS[name].rows and SYSTEMS[name].nodes == 3]
+    systems = [name for name in results.systems if SYSTEMS[name].lists and SYSTEMS[name].nodes == 3]
     rows = results.rows if systems else []
     notes = [conditions(results)]
     for syncs, words in ((True, "Synced before the answer"), (False, "Not synced")):

@@ -230,7 +230,7 @@ class System:
     redundancy: str
     syncs: bool  # before it answers
     settings: dict = field(default_factory=dict)  # for Cluster.start()
-    rows: tuple = None  # if it is measured only in some
+    lists: bool = True  # whether it is measured in the rows of the cluster for listings
     nodes: int = 3
     is_earlier: bool = False  # another build of ours
     by_default: bool = True
@@ -248,8 +248,8 @@ class System:
 SYSTEMS = {
     "vortex": System("VortexNetFS", Vortex, "vortex-node", "3 copies", True),
     "vortex-tls": System("with TLS", Vortex, "vortex-node", "3 copies", True, {"transport": "tls"}),
-    "vortex-coded": System("with 2+1", Vortex, "vortex-node", "code 2+1", True, {"code": "2+1"},
-                           ("put-1m", "get-1m", "put-8m-signed", "put-large", "get-large", "multipart")),
+    # It runs the small requests too. Otherwise it would be the only system whose large rows meet a cluster that has just started.
+    "vortex-coded": System("with 2+1", Vortex, "vortex-node", "code 2+1", True, {"code": "2+1"}, lists=False),
     "vortex-before": System("earlier build", Vortex, "vortex-node", "3 copies", True, is_earlier=True, by_default=False),
     "minio": System("MinIO", Minio, "minio", "code 2+1", True),
     "garage": System("Garage", Garage, "garage", "3 copies", False),
