@@ -15,11 +15,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import WAIT_SECONDS, Cluster, until
 from native_client import OK, Fields, NativeClient, sized
+from s3_client import S3
 
 NODES = 3
 CLIENTS, FILE_BYTES = 2, 160 << 20
 # Without the pages of the program, which the nodes share and the kernel maps as it likes.
 AT_REST_KIB = 20 * 1024  # usual: 8 to 14 MiB, and 30 to 40 MiB right after the stores
+UPLOADERS, OBJECTS, OBJECT_BYTES = 32, 10, 256 << 10
+UPLOADS_KIB, AFTER_UPLOADS_KIB = 64 * 1024, 30 * 1024  # usual: 20 and 19 MiB; a buffer of a whole chunk for each takes 128 MiB
 FILES, CLIENT_KIB = 40_000, 320 * 1024  # usual: 175 MiB, however many files there are
 LEVELS, LEVELS_AT_ONCE, REMOVAL_KIB = 1500, 15, 96 * 1024  # a copy of the path for each level takes 300 MiB
 READ_CHUNK, LOOK_UP_FILE = 161, 163
@@ -29,6 +32,37 @@ READS, READS_KIB = 400, 640 * 1024  # of 4 MiB each; the limits for one access k
 def memory_kib(pid, kind="RssAnon"):
     with open(f"/proc/{pid}/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith(kind))
+
+
+def wait_for_release(pids, after, limit_kib):
+    began = time.monotonic()
+    busy = [memory_kib(pid) for pid in pids]
+    while max(resting := [memory_kib(pid) for pid in pids]) > limit_kib:
+        if time.monotonic() - began > WAIT_SECONDS:
+            raise SystemExit(f"memory: still {resting} KiB instead of at most {limit_kib}")
+        time.sleep(0.3)
+    print(f"{busy} KiB after {after}, {resting} KiB {time.monotonic() - began:.0f} s later", flush=True)
+
+
+def upload_objects(programs):
+    """Many clients upload objects of one small chunk through one gateway."""
+    with Cluster(programs, NODES, transport="plain", folder=tempfile.gettempdir()) as cluster:
+        cluster.wait_healthy()
+        nodes, key = cluster.json("dev", "status")["nodes"], cluster.json("key", "create", "rwm:/photos")
+        clients = [S3(nodes[0]["http"], key["s3_access_key_id"], key["s3_secret_access_key"]) for _ in range(UPLOADERS)]
+        assert clients[0].ask("PUT", "/photos").status == 200
+
+        def upload(client):
+            for number in range(OBJECTS):
+                assert clients[client].ask("PUT", f"/photos/{client}-{number}", body=os.urandom(OBJECT_BYTES)).status == 200
+        before = memory_kib(nodes[0]["pid"], "VmHWM")
+        with ThreadPoolExecutor(UPLOADERS) as threads:
+            list(threads.map(upload, range(UPLOADERS)))
+        grown = memory_kib(nodes[0]["pid"], "VmHWM") - before
+        print(f"{grown} KiB more in the node that took the uploads of {UPLOADERS} clients")
+        if grown > UPLOADS_KIB:
+            raise SystemExit(f"memory for uploads: {grown} KiB instead of at most {UPLOADS_KIB}")
+        wait_for_release([node["pid"] for node in nodes], "the uploads", AFTER_UPLOADS_KIB)
 
 
 def store_tree(cluster):
@@ -86,13 +120,7 @@ def main(programs):
             for store in stores:
                 store.result()
         pids = [node["pid"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
-        began = time.monotonic()
-        busy = [memory_kib(pid) for pid in pids]
-        while max(resting := [memory_kib(pid) for pid in pids]) > AT_REST_KIB:
-            if time.monotonic() - began > WAIT_SECONDS:
-                raise SystemExit(f"memory: still {resting} KiB instead of at most {AT_REST_KIB}")
-            time.sleep(0.3)
-        print(f"{busy} KiB after storing, {resting} KiB {time.monotonic() - began:.0f} s later", flush=True)
+        wait_for_release(pids, "storing", AT_REST_KIB)
         used = store_tree(cluster)
         print(f"{used} KiB in the client that stored {FILES} files")
         if used > CLIENT_KIB:
@@ -101,6 +129,7 @@ def main(programs):
         print(f"{grown} KiB more in the node that was asked for {READS} chunks at once")
         if grown > READS_KIB:
             raise SystemExit(f"memory for reads: {grown} KiB instead of at most {READS_KIB}")
+    upload_objects(programs)
     grown = remove_deep_tree(programs)
     print(f"{grown} KiB more in the node that removed {LEVELS} levels of directories")
     if grown > REMOVAL_KIB:
