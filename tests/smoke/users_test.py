@@ -115,7 +115,10 @@ def imported_credentials(cluster):
         moved = Holder(cluster, "--user", "bob", "--s3-id", "AKIAIOSFODNN7EXAMPLE", "--s3-secret-file", secret)
         expect(moved.credentials == ("AKIAIOSFODNN7EXAMPLE", text.decode()), "the credentials are those of the application")
         until("imported credentials are refused", lambda: moved.s3.ask("PUT", "/home/bob/moved", body=text).status == 200)
+        expect(moved.s3.ask("PUT", "/home/bob/chunk", body=os.urandom(70_000)).status == 200, "they store an object of one chunk")
         cluster.run("key", "revoke", "AKIAIOSFODNN7EXAMPLE")
+        refusal = moved.s3.ask("PUT", "/home/bob/chunk", body=os.urandom(70_000))
+        expect(refusal.status == 403, f"a revoked key gets {refusal.status} for an object of one chunk")
         expect(moved.s3.ask("GET", "/home/bob/moved").status == 403, "revoked credentials are refused")
 
 

@@ -57,6 +57,8 @@ Task<Result<std::optional<Inode>>> DirectUpload::store(std::string path, StreamP
   for (int attempt = 0; attempt < kDirectAttempts; ++attempt) {
     const auto upload =
         co_await files_.open_direct(path, UploadKind::direct_file, attempt > 0, options_.record_timeout);
+    // The holders have refused a key that was revoked after its terms were cached.
+    if (upload.is(Code::unauthenticated) || upload.is(Code::permission_denied)) co_return upload.error();
     if (unsent && (!upload.ok() || upload->direct->terms.policy == unsent->first.policy)) co_return unsent->second;
     if (!upload.ok() && !may_help_to_record(upload.error())) co_return upload.error();
     if (!upload.ok() || !is_one_chunk(upload->policy.chunks.cut, size)) break;
