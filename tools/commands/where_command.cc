@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "chunker/manifest_reader.h"
+#include "chunker/salt.h"
 #include "dht/partition/key_space.h"
 #include "node/client/health/node_names.h"
 #include "node/client/transfer/chunk_reader.h"
@@ -20,6 +21,11 @@ namespace {
 
 using nlohmann::json;
 using remote::Remote;
+
+// Chunks with the same content differ only in their salts, so that part of the id is shown too.
+std::string abbreviated(const ChunkId& chunk) {
+  return chunk.short_hex() + "-" + to_hex(ByteView(chunk.bytes).subspan(chunker::kSaltOffset, 2));
+}
 
 // Chunks per request.
 constexpr std::size_t kExtentsAtOnce = 128;
@@ -126,7 +132,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
       const node::ChunkRecord record = records[next++].value_or(node::ChunkRecord());
       entry["chunk"] = placed.extent.chunk.hex();
       if (is_only_for_reading(record)) {
-        cells.insert(cells.end(), {placed.extent.chunk.short_hex(), "(hidden)", "(hidden)"});
+        cells.insert(cells.end(), {abbreviated(placed.extent.chunk), "(hidden)", "(hidden)"});
         table.row(std::move(cells));
         list.push_back(entry);
         continue;
@@ -138,7 +144,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
       entry["owner_names"] = json_list(owners, std::cref(names));
       entry["owners"] = json_list(owners, &NodeId::hex);
       list.push_back(entry);
-      cells.insert(cells.end(), {placed.extent.chunk.short_hex(), holders, name_list(owners, names)});
+      cells.insert(cells.end(), {abbreviated(placed.extent.chunk), holders, name_list(owners, names)});
       table.row(std::move(cells));
     }
   }
