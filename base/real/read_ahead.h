@@ -22,8 +22,8 @@ class ReadAhead {
   void end(std::size_t size, std::chrono::duration<double> taken);
 
  private:
-  std::atomic<bool> slow_ = false;
-  std::mutex advising_;  // so that ranges reach the disk one after the other
+  std::atomic<bool> slow_ = true;  // at first too, since that mistake costs less
+  std::mutex advising_;            // so that ranges reach the disk one after the other
 };
 
 }  // namespace vnetfs
