@@ -278,7 +278,8 @@ SpaceGuard& Node::Parts::open_space_guard() {
 
 void Node::Parts::open_checks() {
   std::list<DiskProbe> disks;
-  disks.emplace_back(device ? device->env() : env, path("chunks/") + kProbe);
+  const WatchedDisk* hard_disk = options.location.disk_class == "hdd" ? &storage_env.disk() : nullptr;
+  disks.emplace_back(device ? device->env() : env, path("chunks/") + kProbe, hard_disk);
   if (meta_disk) disks.emplace_back(env, options.metadata_path() + "/" + kProbe);
   checks = std::make_unique<PeerChecks>(env, dispatcher, *membership, std::move(disks), status->problems_of("disks"));
 }

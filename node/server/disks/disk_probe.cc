@@ -5,7 +5,7 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kDiskProbePeriod = seconds(1);
+constexpr Duration kDiskProbePeriod = seconds(1), kDiskProbePeriodInStream = seconds(10);
 // After an error or a sudden change, so that it is soon known whether that lasts.
 constexpr Duration kDiskProbeAgain = milliseconds(200);
 }  // namespace
@@ -22,11 +22,20 @@ Task<void> DiskProbe::run() {
     const bool again = !status_.ok() || latest_[0] > std::max(kSlowDiskMin, 2 * latest_[1]);
     const Duration pause = again ? kDiskProbeAgain : kDiskProbePeriod;
     if (!status_.ok()) env_.stay_awake();
+    const Instant probed = env_.now();
     do {
       const Status slept = co_await routine_pause(env_, pause);
       if (!slept.ok()) co_return;
-    } while (env_.resting());
+    } while (env_.resting() || stream_replaces_probe(probed));
   }
+}
+
+bool DiskProbe::stream_replaces_probe(Instant probed) {
+  if (!hard_disk_ || !status_.ok() || env_.now() >= probed + kDiskProbePeriodInStream) return false;
+  if (!hard_disk_->only_streams(probed)) return false;
+  // A stall is over, or the probes have only waited behind the stream.
+  for (Duration& latency : latest_) latency = std::min(latency, kSlowDiskMin);
+  return true;
 }
 
 // Opens the file each time, which needs a free descriptor. Bypasses the page cache if possible.
