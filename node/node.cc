@@ -176,7 +176,7 @@ Task<Status> Node::Parts::open_chunks() {
   if (options.capacity > 0) size = std::min(size, options.capacity);
   chunk_options.segment_bytes = std::clamp(size / kSegmentsMin, kSegmentBytesMin, chunk_options.segment_bytes);
   // A hard disk would seek between the chunks of a file if several writers or the file system scattered them.
-  if (options.location.disk_class == "hdd") {
+  if (hard_disk()) {
     chunk_options.writers = 1;
     chunk_options.preallocates = true;
   }
@@ -278,14 +278,14 @@ SpaceGuard& Node::Parts::open_space_guard() {
 
 void Node::Parts::open_checks() {
   std::list<DiskProbe> disks;
-  const WatchedDisk* hard_disk = options.location.disk_class == "hdd" ? &storage_env.disk() : nullptr;
-  disks.emplace_back(device ? device->env() : env, path("chunks/") + kProbe, hard_disk);
+  disks.emplace_back(device ? device->env() : env, path("chunks/") + kProbe, hard_disk());
   if (meta_disk) disks.emplace_back(env, options.metadata_path() + "/" + kProbe);
   checks = std::make_unique<PeerChecks>(env, dispatcher, *membership, std::move(disks), status->problems_of("disks"));
 }
 
 void Node::Parts::watch_disks() {
   storage_env.before_fail_stop = [this](std::string_view why) { managers->disk_reporter().announce_failure_now(why); };
+  chunk_disk().hard_disk = hard_disk();
   data_disk->check = [this] { return chunks->state(); };
   for (DiskMonitor* disk : {data_disk.get(), meta_disk.get(), device_disk.get()}) {
     if (!disk) continue;

@@ -53,6 +53,8 @@ struct Node::Parts {
   Task<Status> open_device();
   std::uint64_t metadata_bytes() const { return metadata ? metadata->stored_bytes() : 0; }
   DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
+  // Null unless the chunks are on one.
+  const WatchedDisk* hard_disk() { return options.location.disk_class == "hdd" ? &storage_env.disk() : nullptr; }
   Task<Status> open_membership();
   Task<Status> open_chunks();
   Task<Status> open_metadata();

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/log.h"
+#include "node/server/disks/watched_disk.h"
 
 namespace vnetfs::node {
 
@@ -19,7 +20,7 @@ constexpr Duration kDiskCheckPeriod = seconds(1);
 constexpr Duration kNearlyFullCheckPeriod = milliseconds(100);
 // Reading the file reaches the disk even if the operating system still knows the free space. A node that rests omits
 // it.
-constexpr Duration kReadEvery = seconds(5);
+constexpr Duration kReadEvery = seconds(5), kReadEveryInStream = seconds(30);
 // The disk counts as gone after failing for so many seconds, or without any response for so many. Some controllers need
 // half a minute to recover from an error.
 constexpr int kFailuresMax = 20, kSilenceMax = 60;
@@ -125,8 +126,10 @@ Task<Status> DiskMonitor::check_disk() {
   if (check) CO_RETURN_IF_ERROR(check());
   CO_ASSIGN_OR_RETURN(space_, co_await env_.disk().space(directory_));
   if (stored) stored_then_ = stored();
-  if (failures_ == 0 && (env_.resting() || env_.now() < read_next_)) co_return Status();
-  read_next_ = env_.now() + kReadEvery;
+  const bool streams = hard_disk && hard_disk->only_streams(env_.now() - kDiskCheckPeriod);
+  const bool due = !read_at_ || env_.now() >= *read_at_ + (streams ? kReadEveryInStream : kReadEvery);
+  if (failures_ == 0 && (env_.resting() || !due)) co_return Status();
+  read_at_ = env_.now();
   co_return co_await read_file();
 }
 

@@ -4,12 +4,15 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "base/env.h"
 #include "base/task_group.h"
 
 namespace vnetfs::node {
+
+class WatchedDisk;
 
 // Free space that is kept for more important uses. Small disks keep less.
 struct DiskMargins {
@@ -54,6 +57,8 @@ class DiskMonitor {
   // The reserve is in use.
   bool full() const { return reserved_ == 0 && space_.available < 2 * margins_.reserve; }
 
+  // If given, the file is read less often while this disk streams.
+  const WatchedDisk* hard_disk = nullptr;
   // Further checks: an error counts like a disk that is not accessible. May be empty.
   std::function<Status()> check;
   // Called before the process ends because the disk is gone. Must return within seconds.
@@ -78,7 +83,7 @@ class DiskMonitor {
   std::uint64_t reserved_ = 0;  // the size of the reserve
   int failures_ = 0;            // consecutive ones
   std::uint64_t checks_ = 0;    // that the disk has responded to, also with errors
-  Instant read_next_{};
+  std::optional<Instant> read_at_;
   TaskGroup tasks_;
 };
 

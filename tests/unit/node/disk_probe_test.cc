@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 #include "base/task_group.h"
+#include "node/server/disks/disk_monitor.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
@@ -11,7 +12,7 @@ namespace vnetfs::node {
 
 namespace {
 
-// A process that probes its disk, and reads large ranges from it without a pause.
+// A process that probes and monitors its disk, and reads large ranges from it without a pause.
 struct StreamRig {
   StreamRig() {
     drive.set_seek_time(milliseconds(8));
@@ -25,12 +26,16 @@ struct StreamRig {
     WatchedDisk disk(env);
     OpenOptions options;
     options.create = true;
-    auto file = co_await disk.open("segment", options);
-    CHECK(file.ok());
+    const Status made = co_await disk.make_directories("data");
+    auto file = co_await disk.open("data/segment", options);
+    CHECK(made.ok() && file.ok());
     const Status allocated = co_await (*file)->allocate(0, kMiB);
     CHECK(allocated.ok());
-    DiskProbe probing(env, "probe", &disk);
+    DiskProbe probing(env, "data/probe", &disk);
     rig->probe = &probing;
+    DiskMonitor monitor(env, "data", "segment");
+    monitor.hard_disk = &disk;
+    monitor.start();
     TaskGroup tasks(env.loop());
     tasks.spawn(probing.run());
     ByteVector bytes(kMiB);
@@ -38,9 +43,11 @@ struct StreamRig {
     for (Status slept; slept.ok(); slept = co_await sleep_for(env, milliseconds(10))) {
       env.stay_awake();
       if (std::exchange(rig->write, false)) (void)(co_await (*file)->write_at(0, page)).ok();
+      ++rig->reads;
       (void)(co_await (*file)->read_at(0, MutableBytes(bytes).first(rig->read_bytes))).ok();
     }
     co_await tasks.stop();
+    co_await monitor.stop();
   }
   std::uint64_t probes_in(Duration time) {
     const std::uint64_t before = drive.syncs();
@@ -56,6 +63,7 @@ struct StreamRig {
   sim::Drive& drive = machine.drive();
   DiskProbe* probe = nullptr;
   std::size_t read_bytes = kMiB;
+  std::uint64_t reads = 0;
   bool write = false;
 };
 
@@ -68,6 +76,18 @@ TEST_CASE("a hard disk is probed every ten seconds while it only streams, and el
   EXPECT_EQ(rig.probes_in(seconds(20)), 2);
   rig.read_bytes = 4 * kKiB;
   EXPECT_GE(rig.probes_in(seconds(20)), 18);
+}
+
+TEST_CASE("little else touches a hard disk that streams, and its process still ends when it is gone") {
+  StreamRig rig;
+  const auto others = [&rig] { return rig.drive.accesses() - rig.reads; };
+  const std::uint64_t before = others();
+  rig.world.run_for(seconds(60));
+  // A probe takes four calls, and a read of the monitor two.
+  EXPECT_LE(others() - before, 6 * 4 + 2 * 2);
+  rig.drive.set_broken(true);
+  rig.world.run_for(seconds(22));
+  EXPECT(!rig.machine.running());
 }
 
 TEST_CASE("a fault that concerns a stream is found as soon as without one") {
