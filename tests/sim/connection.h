@@ -26,6 +26,7 @@ class SimConnection final : public Connection {
   std::size_t write_now(std::span<const ByteView> pieces) override;
   Pool* transfer_threads() const override { return transfer_threads_; }
   std::size_t read_now(MutableBytes into) override;
+  std::uint64_t bytes_delivered() const override { return stream_ ? stream_->delivered(side_) : 0; }
   void close() override;
   Address peer() const override { return peer_; }
   Address local() const override { return local_; }

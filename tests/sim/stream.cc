@@ -51,6 +51,7 @@ std::size_t Stream::room(Side side) const {
 
 void Stream::send(Side side, ByteView bytes) {
   const NetworkOptions& options = fabric_.options();
+  end(side).sent += bytes.size();
   end(side).window_used += bytes.size();
   // With one segment in its window, a connection would leave the line idle until that is acknowledged.
   const std::size_t segment_max =

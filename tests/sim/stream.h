@@ -32,6 +32,8 @@ class Stream {
   // Number of bytes that may still be sent; 0 means wait.
   std::size_t room(Side side) const;
   void send(Side side, ByteView bytes);
+  // Number of sent bytes that the other side has acknowledged.
+  std::uint64_t delivered(Side side) const { return end(side).sent - end(side).window_used; }
   // Number of bytes that can be read now.
   std::size_t readable(Side side) const { return end(side).unread_bytes; }
   void read(Side side, MutableBytes into);
@@ -89,6 +91,7 @@ class Stream {
     std::size_t unread_offset = 0, unread_bytes = 0;
     std::size_t credit_due = 0;
     RingBuffer<Segment> under_way;
+    std::uint64_t sent = 0;
     std::size_t window_used = 0;
     Duration last_arrival{0};
     Head head;
