@@ -22,7 +22,8 @@ constexpr Duration kSlowClientTimeout = seconds(60);
 constexpr std::uint64_t kRateMin = 256;  // bytes per second
 // A proxy reads nothing while a slow client empties its buffers, and has a timeout of its own for that client.
 constexpr Duration kProxyTimeout = std::chrono::hours(1);
-constexpr std::size_t kWriteMax = 256 * kKiB;
+// The last packet of each write is partly empty, and costs as much as a full one.
+constexpr std::size_t kWriteMax = 1 * kMiB;
 // An unused body is read up to this size, so that the connection can be used again.
 constexpr std::uint64_t kUnusedBodyMax = 1 * kMiB;
 // Before a connection is closed, unread bytes are taken from it for a moment: otherwise the client might lose the
