@@ -3,6 +3,8 @@ The steps in MINIMUM come first, and run to their end whatever has changed and h
 
 The change is what differs from $VORTEX_BASE. The default is the point where the branch left origin/main, or, on that branch
 itself, the last commit that is four hours older than the newest. The summary names every step that did not run to its end.
+
+changed.py prepare: only builds the steps in MINIMUM, while a processor is idle.
 """
 
 import collections
@@ -122,6 +124,13 @@ def run_step(step, deadline):
                                 "-j", str(os.cpu_count()), "-R", step.tests])
 
 
+def prepare():
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    for step in STEPS:
+        if step.name in MINIMUM:
+            subprocess.run(["scripts/build", step.preset, *step.targets], check=True)
+
+
 def main(minutes):
     # A shell ignores SIGINT for a background job, and the tests would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -141,4 +150,4 @@ def main(minutes):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    sys.exit(prepare() if sys.argv[1:] == ["prepare"] else main(*sys.argv[1:]))
