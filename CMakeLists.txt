@@ -29,6 +29,8 @@ set_source_files_properties(base/asio_impl.cc PROPERTIES SKIP_UNITY_BUILD_INCLUS
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   set_source_files_properties(base/xxh3_avx2.cc PROPERTIES COMPILE_OPTIONS "-mavx2;-O3;-fno-sanitize=all"
                               SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+  set_source_files_properties(base/sha256_lanes.cc PROPERTIES COMPILE_OPTIONS "-mavx2;-O2;-fno-sanitize=all"
+                              SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
   set_source_files_properties(base/stitched_blocks.cc PROPERTIES
                               COMPILE_OPTIONS "-msha;-msse4.1;-O2;-fno-tree-vectorize;-fno-sanitize=all"
                               SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)

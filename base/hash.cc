@@ -12,13 +12,27 @@
 #include "base/check.h"
 #include "base/endian.h"
 #include "base/limits.h"
+#include "base/sha256_lanes.h"
 #include "base/stitched_blocks.h"
 #include "base/xxh3_avx2.h"
 
 namespace vnetfs {
 
 namespace {
+
 constinit thread_local HashedBytes hashed_here;
+
+// Unused lanes cost as much as the others, so fewer blocks are hashed one by one.
+constexpr std::size_t kSha256LanesMin = 3;
+
+bool hashes_faster_in_lanes() {
+#ifdef __x86_64__
+  return __builtin_cpu_supports("avx2") && !Md5::can_stitch();
+#else
+  return false;
+#endif
+}
+
 }  // namespace
 
 HashedBytes hashed_bytes() { return hashed_here; }
@@ -136,6 +150,38 @@ Id sha256(ByteView bytes) {
   Sha256 hasher;
   hasher.update(bytes);
   return hasher.finish();
+}
+
+std::vector<Id> sha256_of_blocks(ByteView bytes) {
+  std::vector<Id> hashes;
+  hashes.reserve((bytes.size() + kChunkCheckBlock - 1) / kChunkCheckBlock);
+  while (bytes.size() >= kSha256LanesMin * kChunkCheckBlock && hashes_faster_in_lanes()) {
+    const std::size_t used = std::min(bytes.size() / kChunkCheckBlock, kSha256Lanes);
+    Sha256Lanes lanes{};
+    for (std::size_t i = 0; i < kSha256Lanes; ++i) lanes.messages[i] = &bytes[i % used * kChunkCheckBlock];
+    sha256_in_lanes(lanes, kChunkCheckBlock);
+    for (std::size_t i = 0; i < used; ++i) std::ranges::copy(lanes.hashes[i], hashes.emplace_back().bytes.begin());
+    hashed_here.sha256 += used * kChunkCheckBlock;
+    bytes = bytes.subspan(used * kChunkCheckBlock);
+  }
+  for (; !bytes.empty(); bytes = bytes.subspan(std::min(bytes.size(), kChunkCheckBlock)))
+    hashes.push_back(sha256(bytes.first(std::min(bytes.size(), kChunkCheckBlock))));
+  return hashes;
+}
+
+Id content_hash(ByteView bytes) {
+  return bytes.size() <= kChunkCheckBlock ? sha256(bytes) : content_hash_of_blocks(sha256_of_blocks(bytes));
+}
+
+Id content_hash_of_blocks(std::span<const Id> hashes) {
+  if (hashes.size() <= 1) return hashes.empty() ? sha256(ByteView()) : hashes.front();
+  // With SHA-256, a small chunk that consists of these hashes would have the same id.
+  static_assert(sizeof(Id) == SHA256_DIGEST_LENGTH);
+  std::array<std::uint8_t, SHA512_DIGEST_LENGTH> digest{};
+  CHECK(SHA512(hashes.front().bytes.data(), hashes.size_bytes(), digest.data()) != nullptr);
+  Id id;
+  std::copy_n(digest.begin(), id.bytes.size(), id.bytes.begin());
+  return id;
 }
 
 }  // namespace vnetfs

@@ -22,6 +22,13 @@ std::vector<std::uint64_t> xxh3_of_blocks(ByteView bytes);
 std::uint64_t xxh3_of_checksums(std::vector<std::uint64_t> checksums);
 
 Id sha256(ByteView bytes);
+// One hash for every kChunkCheckBlock bytes. Without instructions for SHA-256, that is faster than one hash of all
+// bytes, since vector instructions can work on eight blocks at once.
+std::vector<Id> sha256_of_blocks(ByteView bytes);
+// Identifies the content of a chunk (docs/formats/chunks.md). Up to one block, it equals the SHA-256.
+Id content_hash(ByteView bytes);
+// The same, from the result of sha256_of_blocks().
+Id content_hash_of_blocks(std::span<const Id> hashes);
 // HMAC-SHA-256.
 Id hmac_sha256(ByteView key, ByteView message);
 

@@ -1,11 +1,13 @@
 #include "base/hash.h"
 
+#include <algorithm>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "base/limits.h"
 #include "base/mac.h"
+#include "base/sha256_lanes.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;
@@ -76,6 +78,53 @@ TEST_CASE("MD5 has the published result") {
   Md5 md5;
   md5.update(as_bytes("message digest"));
   EXPECT_EQ(to_hex(md5.finish()), "f96b697d7cb7938d525a2f31aaf161d0");
+}
+
+TEST_CASE("blocks that are hashed together have the SHA-256 of each, however many they are") {
+  ByteVector bytes(19 * kChunkCheckBlock);
+  for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<std::uint8_t>(i * i % 65'521);
+  for (std::size_t whole = 0; whole <= 18; ++whole) {
+    const ByteView all = ByteView(bytes).subspan(whole, whole * kChunkCheckBlock + whole % 3 * 1000);
+    std::vector<Id> expected;
+    for (std::size_t at = 0; at < all.size(); at += kChunkCheckBlock)
+      expected.push_back(sha256(all.subspan(at, std::min(kChunkCheckBlock, all.size() - at))));
+    const std::uint64_t counted = hashed_bytes().sha256;
+    EXPECT(sha256_of_blocks(all) == expected);
+    EXPECT_EQ(hashed_bytes().sha256 - counted, all.size());
+    EXPECT(content_hash(all) == content_hash_of_blocks(expected));
+  }
+}
+
+#ifdef __x86_64__
+// The test above does not reach this code if the processor has instructions for SHA-256.
+TEST_CASE("each lane has the SHA-256 of its message") {
+  if (!__builtin_cpu_supports("avx2")) return;
+  ByteVector bytes(kChunkCheckBlock + 1000);
+  for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<std::uint8_t>(i * i % 65'521);
+  for (const std::size_t length : {std::size_t(0), std::size_t(64), std::size_t(192), kChunkCheckBlock}) {
+    Sha256Lanes lanes{};
+    for (std::size_t i = 0; i < kSha256Lanes; ++i) lanes.messages[i] = &bytes[i * 101];
+    sha256_in_lanes(lanes, length);
+    for (std::size_t i = 0; i < kSha256Lanes; ++i)
+      EXPECT_EQ(to_hex(lanes.hashes[i]), sha256(ByteView(lanes.messages[i], length)).hex());
+  }
+}
+#endif
+
+TEST_CASE("the content hash has the specified value") {
+  for (const std::size_t size : {std::size_t(0), std::size_t(1), kChunkCheckBlock})
+    EXPECT(content_hash(ByteVector(size, 'a')) == sha256(ByteVector(size, 'a')));
+  EXPECT_EQ(content_hash(ByteVector(kChunkCheckBlock + 1, 'a')).hex(),
+            "8e1dea67c8370748a128ce4cf282f41a7848a1a8ca3d1311ac58e47b4cd0b278");
+  EXPECT_EQ(content_hash(ByteVector(1'000'000, 'a')).hex(),
+            "b25867a57bb93fbf510e2c5f241f48f074670f10808e545a6a87e0d401059d07");
+}
+
+TEST_CASE("the hashes of the blocks of a chunk cannot be passed off as its content") {
+  const ByteVector large(3 * kChunkCheckBlock, 'a');
+  ByteVector hashes;
+  for (const Id& hash : sha256_of_blocks(large)) hashes.insert(hashes.end(), hash.bytes.begin(), hash.bytes.end());
+  EXPECT(content_hash(hashes) != content_hash(large));
 }
 
 TEST_CASE("stitched hashes equal separate ones, wherever their blocks begin") {
