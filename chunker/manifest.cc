@@ -123,7 +123,7 @@ ManifestNode encode_node(std::uint8_t level, const std::vector<Record>& records)
   Encoder encoder(node.bytes);
   encoder.put(header);
   for (const Record& record : records) encoder.put_raw(record);
-  node.id = sha256(node.bytes);
+  node.id = content_hash(node.bytes);
   return node;
 }
 
@@ -146,7 +146,7 @@ Result<std::vector<Record>> decode_node(ByteView bytes, std::uint8_t level) {
 
 Result<std::vector<Record>> decode_node(ByteView bytes, std::uint8_t level, const NodeReference& reference,
                                         std::uint64_t offset, bool last) {
-  if (sha256(bytes) != reference.node) return bad_manifest("a node whose content does not match its id");
+  if (content_hash(bytes) != reference.node) return bad_manifest("a node whose content does not match its id");
   ASSIGN_OR_RETURN(std::vector<Record> records, decode_node(bytes, level));
   ASSIGN_OR_RETURN(RecordTotals total, sum_records(level, records));
   if (total.length != reference.length) return bad_manifest("a node with an unexpected length");

@@ -61,7 +61,7 @@ Etag etag_of_inline(ByteView content);
 
 // A record of level 1 or higher.
 struct NodeReference {
-  ChunkId node;               // SHA-256 of the node's bytes
+  ChunkId node;               // content_hash() of the node's bytes
   std::uint64_t length = 0;   // bytes of the file below the node
   std::uint64_t extents = 0;  // number of extents below the node
   bool operator==(const NodeReference&) const = default;

@@ -92,7 +92,7 @@ StoredChunk pack(ChunkBuffer buffer, PackOptions options) {
   header.plain_size = header.packed_size = static_cast<std::uint32_t>(buffer.size_);
   ByteView plain = stored.view().subspan(kHeaderSize, header.plain_size);
   Buffer packed = try_compress(plain, options, header);
-  if (options.computes_id) chunk.id = salted(sha256(plain), options.salt);
+  if (options.computes_id) chunk.id = salted(content_hash(plain), options.salt);
   if (!packed.empty()) stored = std::move(packed);
   shrink_to_fit(stored, header);
   chunk.memory = stored.size();

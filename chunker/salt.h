@@ -10,7 +10,7 @@ namespace vnetfs::chunker {
 
 inline constexpr std::size_t kSaltOffset = 20;
 
-// `hash`: the SHA-256 of the content. The salt 0 leaves it as it is.
+// `hash`: the content_hash(). The salt 0 leaves it as it is.
 inline ChunkId salted(Id hash, std::uint64_t salt) {
   for (std::size_t i = 0; i < sizeof salt; ++i) hash.bytes[kSaltOffset + i] ^= static_cast<std::uint8_t>(salt >> 8 * i);
   return hash;

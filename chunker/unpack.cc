@@ -17,7 +17,7 @@ Result<Buffer> decompressed(const ChunkHeader& header, ByteView packed) {
 }
 
 Status check_name(const ChunkId& id, ByteView bytes) {
-  if (is_id_of(id, sha256(bytes))) return {};
+  if (is_id_of(id, content_hash(bytes))) return {};
   return Error(Code::damaged, "chunk " + id.short_hex() + " does not match its id");
 }
 

@@ -11,7 +11,7 @@ namespace vnetfs::chunker {
 
 // What has been verified before.
 enum class AlreadyVerified : std::uint8_t {
-  nothing,    // verify the SHA-256 of the content against the id
+  nothing,    // verify the hash of the content against the id
   checksums,  // the checksums of the copy were verified; detect decoding errors only
 };
 

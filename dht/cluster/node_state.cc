@@ -11,7 +11,7 @@ namespace {
 // `members` has two copies, with so many zeros between them that they share no sector.
 constexpr std::size_t kContactsBytesMax = 8 * kMiB, kContactsApart = 4 * kKiB;
 // The format of `identity` stands for the whole data directory: it is raised when stored records change.
-constexpr FileFrame kIdentity = {"identity", 0x44495856, 15, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
+constexpr FileFrame kIdentity = {"identity", 0x44495856, 16, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
 constexpr FileFrame kContacts = {"members", 0x424d5856, 3, FileFrame::Layout::to_end, 0};                  // "VXMB"
 
 struct StateFields {

@@ -38,7 +38,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   // Use it as an extent of each form.
   Buffer stored = Buffer::copy_of(input);
   FileExtent placed;
-  placed.extent.chunk = sha256(input);
+  placed.extent.chunk = content_hash(input);
   placed.extent.stored_size = static_cast<std::uint32_t>(size);
   if (size >= 8) placed.extent.chunk_offset = data[7];
   placed.extent.length = 1;
@@ -60,7 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   MutableBytes bytes = fixed.writable();
   store_le(bytes.data(), ChunkHeader::kMagic);
   store_le(bytes.data() + kHeaderSize - 8, xxh3(ByteView(bytes).first(kHeaderSize - 8)));
-  placed.extent.chunk = sha256(fixed);
+  placed.extent.chunk = content_hash(fixed);
   try_forms(fixed);
 
   store_le(bytes.data(), ShardHeader::kMagic);

@@ -5,7 +5,6 @@ usage: coding_failures_test.py PROGRAMS [--all-pairs]   (default: one pair of ma
 """
 
 import concurrent.futures
-import hashlib
 import itertools
 import os
 import random
@@ -16,7 +15,7 @@ from cluster import WAIT_SECONDS, until
 from coding_test import CodedCluster
 from mounts import read
 from salvage_test import damaged, find, kill_all, salvage, without
-from sample_tree import MIB, expect
+from sample_tree import MIB, chunk_id, expect
 
 MACHINES = range(1, 7)
 CLIENTS, ROUNDS = 3, 3
@@ -33,7 +32,7 @@ def salvages(cluster, disks):
     for four in itertools.combinations(disks, 4):
         expect_salvaged(cluster, four)
     content = cluster.files["/coded/one"]
-    chunk = hashlib.sha256(content).hexdigest()
+    chunk = chunk_id(content).hex()
     # All four data shards are damaged, each in another block.
     marks = [content[index * (MIB // 4 + 65536) + 9000:][:32] for index in range(4)]
     with damaged([place for disk in disks for mark in marks for place in find(disk, "chunks/segment-*", mark)]):

@@ -5,7 +5,6 @@ rotated, and the files are salvaged. The third machine has a supervisor and a se
 usage: encryption_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
-import hashlib
 import os
 import shutil
 import subprocess
@@ -13,11 +12,12 @@ import sys
 from pathlib import Path
 
 from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
+from sample_tree import chunk_id
 
 BAD_CONFIG = 2
 FILES = {"secret-tiny": os.urandom(100), "secret-inline": os.urandom(9000), "secret-chunk": os.urandom(300_000)}
 SECRETS = {*(name.encode() for name in FILES), *(content[40:72] for content in FILES.values()),
-           hashlib.sha256(FILES["secret-chunk"]).digest(), b"PRIVATE KEY", b"vxkey1", b"vxjoin", b"127.0.0.1"}
+           chunk_id(FILES["secret-chunk"]), b"PRIVATE KEY", b"vxkey1", b"vxjoin", b"127.0.0.1"}
 
 
 def must(true, what):

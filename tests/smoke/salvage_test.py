@@ -8,7 +8,6 @@ usage: salvage_test.py PROGRAMS   (the folder with vortex and vortex-node)
 import contextlib
 import fcntl
 import glob
-import hashlib
 import json
 import os
 import random
@@ -17,7 +16,7 @@ import signal
 import sys
 
 from cluster import Cluster, until
-from sample_tree import MIB, describe, expect, expect_same, fetched, flip, store_sample, write
+from sample_tree import MIB, chunk_id, describe, expect, expect_same, fetched, flip, store_sample, write
 
 BLOCK = 4096
 REMOVED = random.Random(3).randbytes(100_000)
@@ -216,7 +215,7 @@ def damaged_record_header(cluster, disk, large):
     headers = []
     for path, offset in find(disk, "chunks/segment-*", large[:64]):
         with open(path, "rb") as file:
-            headers.append((path, file.read(offset).rindex(hashlib.sha256(large[:4 * MIB]).digest())))
+            headers.append((path, file.read(offset).rindex(chunk_id(large[:4 * MIB]))))
     with damaged(headers):
         report, _ = salvage(cluster, 7, [disk], "--list")
     expect(report["chunks"] == intact_chunks - 1 and "no readable record" in str(report["damage"]), f"{report['damage']}")
@@ -250,9 +249,11 @@ def without_metadata(cluster, disks, large):
     with without([disk + "/meta" for disk in disks]):
         report, out = salvage(cluster, 7, disks)
     saved = describe(out + "/lost+found/chunks")
-    expect(all(without_salt(path[1:]) == without_salt(facts[-1]) for path, facts in saved.items() if path), "chunks are named by their content")
+    for path in filter(None, saved):
+        with open(out + "/lost+found/chunks" + path, "rb") as file:
+            expect(without_salt(path[1:]) == without_salt(chunk_id(file.read()).hex()), f"chunk {path} is named by its content")
     expect(len(saved) - 1 == report["unnamed"]["whole"] == report["chunks"] == chunks["chunks_total"], f"all chunks: {report}")
-    expect("/" + hashlib.sha256(large[4 * MIB:8 * MIB]).hexdigest() in saved, "a part of the large file")
+    expect("/" + chunk_id(large[4 * MIB:8 * MIB]).hex() in saved, "a part of the large file")
 
 
 def main(programs):

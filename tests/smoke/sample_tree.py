@@ -15,6 +15,15 @@ def expect(holds, wanted):
         raise AssertionError(wanted)
 
 
+def chunk_id(content):
+    """The id of a chunk without a salt, as docs/formats/chunks.md specifies it."""
+    block = 64 * 1024
+    if len(content) <= block:
+        return hashlib.sha256(content).digest()
+    hashes = b"".join(hashlib.sha256(content[at:at + block]).digest() for at in range(0, len(content), block))
+    return hashlib.sha512(hashes).digest()[:32]
+
+
 def write(path, content):
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "wb") as file:

@@ -132,7 +132,7 @@ Task<Status> FileSaver::save_extents(node::FileExtents& extents, std::uint64_t s
 Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, node::FilePart part) {
   CO_ASSIGN_OR_RETURN(const Buffer bytes,
                       co_await reader.read(part.stored.extent, part.stored.offset, part.from, part.length));
-  auto hash = [&bytes] { return sha256(bytes); };
+  auto hash = [&bytes] { return content_hash(bytes); };
   const Id id = co_await from_.env.pool().run(hash);
   const ObjectKey key{ObjectKind::chunk, id};
   const bool known = co_await objects_.has(key);
@@ -164,7 +164,7 @@ Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExten
   const bool may_be_whole = extent.compressed || extent.stored_size == chunker::kHeaderSize + extent.length;
   if (extent.chunk_offset == 0 && may_be_whole) {
     CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(extent, placed.offset, 0, extent.length));
-    auto hash = [&bytes] { return sha256(bytes); };
+    auto hash = [&bytes] { return content_hash(bytes); };
     const Id id = co_await from_.env.pool().run(hash);
     if (chunker::is_id_of(extent.chunk, id)) {
       CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes, chunker::salt_of(extent.chunk, id)));
@@ -173,7 +173,7 @@ Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExten
   }
   CO_ASSIGN_OR_RETURN(const ByteVector whole, co_await reader.load(extent.chunk));
   // Holders do not hash all that they are sent. An object with a wrong name would also be taken for the right chunk.
-  auto hash_whole = [&whole] { return sha256(whole); };
+  auto hash_whole = [&whole] { return content_hash(whole); };
   const Id found = co_await from_.env.pool().run(hash_whole);
   if (!chunker::is_id_of(extent.chunk, found))
     co_return Error(Code::damaged, "one of its chunks does not match its id");

@@ -15,7 +15,7 @@ namespace vnetfs::backup {
 
 namespace {
 
-constexpr FileFrame kSettingsFrame{"format", 0x46425856, 1, FileFrame::Layout::to_end, 0};  // "VXBF"
+constexpr FileFrame kSettingsFrame{"format", 0x46425856, 2, FileFrame::Layout::to_end, 0};  // "VXBF"
 constexpr FileFrame kObjectFrame{"object", 0x4f425856, 1, FileFrame::Layout::to_end, 0};    // "VXBO"
 constexpr std::string_view kNameLabel = "vortex backup name 1", kObjectLabel = "vortex backup object 1";
 constexpr std::uint8_t kQuotaPolicy = 0, kSettingsPolicy = 1, kAdministration = 2;
@@ -103,7 +103,7 @@ Status check_entry(const Entry& entry) {
 
 ObjectKey key_of_content(ObjectKind kind, ByteView content) {
   if (kind == ObjectKind::small_file) return key_of_small_file(chunker::etag_of_inline(content));
-  return {kind, sha256(content)};
+  return {kind, kind == ObjectKind::chunk ? content_hash(content) : sha256(content)};
 }
 
 ObjectKey key_of_small_file(const chunker::Etag& etag) {
@@ -162,9 +162,12 @@ Result<Object> ObjectCodec::decode(const Id& name, ByteView file) const {
     ASSIGN_OR_RETURN(const Summary summary, decode_summary(object.content));
     if (summary_name(summary.number) == name) return object;
   } else {
-    ObjectKey key = key_of_content(object.kind, object.content);
-    key.hash = chunker::salted(key.hash, object.id_salt);
-    if (name_of(key) == name) return object;
+    auto has_name = [&](const Id& hash) {
+      return name_of({object.kind, chunker::salted(hash, object.id_salt)}) == name;
+    };
+    if (has_name(key_of_content(object.kind, object.content).hash)) return object;
+    // Format 1 names chunks by their SHA-256.
+    if (object.kind == ObjectKind::chunk && has_name(sha256(object.content))) return object;
   }
   return invalid("its content does not match its name");
 }

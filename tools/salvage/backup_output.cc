@@ -37,7 +37,7 @@ Task<Status> BackupSlot::add_extents(const Extents& extents) {
 Task<bool> BackupSlot::has(ChunkId chunk) { return objects_.has({backup::ObjectKind::chunk, chunk}); }
 
 Task<Status> BackupSlot::write_chunk(const Extents& extents, const ChunkContent& content) {
-  auto hash = [&content] { return sha256(content.bytes); };
+  auto hash = [&content] { return content_hash(content.bytes); };
   const Id found = co_await env_.pool().run(hash);
   const ChunkId& chunk = extents.front().extent.chunk;
   const backup::ObjectKey key{backup::ObjectKind::chunk, content.missing.empty() ? chunk : found};

@@ -59,7 +59,7 @@ Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain) 
   if (stored.size() <= chunker::kHeaderSize) return Buffer();
   if (plain) {
     const Buffer content = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
-    return chunker::is_id_of(chunk, sha256(content)) ? content : Buffer();
+    return chunker::is_id_of(chunk, content_hash(content)) ? content : Buffer();
   }
   auto header = chunker::decode_header(stored);
   if (!header.ok()) return Buffer();

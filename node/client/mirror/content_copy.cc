@@ -136,7 +136,7 @@ Task<Status> ManifestCopy::copy_chunk(chunker::Extent extent) {
   auto pack = [&plain, &extent] {
     const auto compression = extent.compressed ? chunker::Compression::lz4 : chunker::Compression::none;
     return chunker::pack(chunker::ChunkBuffer::copy_of(plain),
-                         {.compression = compression, .salt = chunker::salt_of(extent.chunk, sha256(plain))});
+                         {.compression = compression, .salt = chunker::salt_of(extent.chunk, content_hash(plain))});
   };
   chunker::StoredChunk chunk = co_await link_.env.pool().run(pack);
   plain = ByteVector();

@@ -15,7 +15,7 @@ struct Piece {
   std::uint64_t hole = 0;
 };
 
-// The SHA-256 of the chunks of a stream, in their order.
+// The content_hash() of the chunks of a stream, in their order.
 class ChunkHashes {
  public:
   virtual ~ChunkHashes() = default;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/limits.h"
+
 namespace vnetfs::gateway {
 
 void Sha256Digest::update(ByteView bytes) {
@@ -30,13 +32,20 @@ void StitchedDigests::update(ByteView bytes) {
   }
 }
 
+std::uint64_t ChunkDigests::part_left() const {
+  return std::min(chunk_size_ - hashed_, kChunkCheckBlock - hashed_ % kChunkCheckBlock);
+}
+
 void ChunkDigests::advance(std::size_t bytes) {
   hashed_ += bytes;
+  if (hashed_ % kChunkCheckBlock == 0) blocks_.push_back(hash_.finish());
   if (hashed_ == chunk_size_) finish();
 }
 
 ByteVector ChunkDigests::finish() {
-  if (hashed_ > 0) ended_.push_back({std::exchange(hashed_, 0), hash_.finish()});
+  if (hashed_ % kChunkCheckBlock != 0) blocks_.push_back(hash_.finish());
+  if (hashed_ > 0) ended_.push_back({std::exchange(hashed_, 0), content_hash_of_blocks(blocks_)});
+  blocks_.clear();
   return {};
 }
 

@@ -42,7 +42,7 @@ class StitchedDigests final : public Digest {
   std::size_t count_ = 0;
 };
 
-// The SHA-256 of each chunk, for chunks of a fixed size.
+// The content_hash() of each chunk, for chunks of a fixed size.
 class ChunkDigests final : public Sha256Digest {
  public:
   struct Chunk {
@@ -57,11 +57,12 @@ class ChunkDigests final : public Sha256Digest {
   std::vector<Chunk> take() { return std::exchange(ended_, {}); }
 
  private:
-  std::uint64_t part_left() const override { return chunk_size_ - hashed_; }
+  std::uint64_t part_left() const override;
   void advance(std::size_t bytes) override;
 
   const std::size_t chunk_size_;
   std::size_t hashed_ = 0;  // of the present chunk
+  std::vector<Id> blocks_;  // the hashes of its blocks that have ended
   std::vector<Chunk> ended_;
 };
 

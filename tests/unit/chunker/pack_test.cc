@@ -34,7 +34,7 @@ TEST_CASE("an uncompressed chunk is its header and its bytes, is named by the by
   ChunkBuffer draft = ChunkBuffer::copy_of(plain);
   const std::uint8_t* where = draft.plain().data();
   StoredChunk chunk = pack(std::move(draft), PackOptions());
-  EXPECT(chunk.id == sha256(plain));
+  EXPECT(chunk.id == content_hash(plain));
   EXPECT_EQ(chunk.stored.size(), plain.size() + kHeaderSize);
   EXPECT_EQ(chunk.stored.data() + kHeaderSize, where);
   auto back = unpack(placed(chunk), chunk.stored, AlreadyVerified::nothing);

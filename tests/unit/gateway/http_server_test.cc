@@ -230,7 +230,7 @@ TEST_CASE("a body hashes its chunks in the pass that checks its own hash") {
     std::string content(size, 0), expected = "\r\n\r\n";
     for (std::size_t i = 0; i < size; ++i) content[i] = static_cast<char>(i * i / 7);
     for (std::size_t at = 0; at < size; at += kHashedChunk)
-      expected += to_hex(sha256(as_bytes(content.substr(at, kHashedChunk))).bytes) + "\n";
+      expected += to_hex(content_hash(as_bytes(content.substr(at, kHashedChunk))).bytes) + "\n";
     const std::string header = "PUT /hashes HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(size) +
                                "\r\nx-amz-content-sha256: " + to_hex(sha256(as_bytes(content)).bytes) + "\r\n\r\n";
     Visit intact(header + content), altered(header + "!" + content.substr(1));

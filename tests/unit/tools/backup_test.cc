@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/real/os_random.h"
+#include "chunker/salt.h"
 #include "node/model/access/saved_access.h"
 #include "tests/unit/base/real_world.h"
 #include "tests/unit/test.h"
@@ -12,7 +13,8 @@ namespace vnetfs::backup {
 namespace {
 
 // Made from docs/formats/backup.md, without this code.
-constexpr std::string_view kGoldenSettings = "5658424601000064bbb9d938736d4f";
+constexpr std::string_view kGoldenSettings = "56584246020000db5e7e7b63615fa5";
+constexpr std::string_view kFirstSettings = "5658424601000064bbb9d938736d4f";
 constexpr std::string_view kGoldenChunk = "5658424f010000000f000000546865206d6f6f6e2069732075702e2b9385bf3f994deb";
 constexpr std::string_view kGoldenEncrypted =
     "5658424f0100020202020202020202020202020202020202020202020202020202020202020215b243f76be4211e39f2e6750ed48c750084"
@@ -82,6 +84,16 @@ TEST_CASE("the objects of a backup have their documented bytes") {
   EXPECT_EQ(to_hex(plain.encode(plain.name_of(key), key.kind, content, Id())), kGoldenChunk);
   EXPECT_EQ(to_hex(encrypted.encode(encrypted.name_of(key), key.kind, content, id_filled(2))), kGoldenEncrypted);
   EXPECT(equal(encrypted.decode(encrypted.name_of(key), golden_bytes(kGoldenEncrypted))->content, content));
+}
+
+TEST_CASE("large chunks of backups in the first format, which are named by their SHA-256, stay readable") {
+  EXPECT(decode_settings(golden_bytes(kFirstSettings)).ok());
+  const ByteVector content(100'000, 'a'), other(100'000, 'b');
+  const ObjectCodec codec;
+  const std::uint64_t salt = 7;
+  const Id name = codec.name_of({ObjectKind::chunk, chunker::salted(sha256(content), salt)});
+  EXPECT(codec.decode(name, codec.encode(name, ObjectKind::chunk, content, Id(), salt)).ok());
+  EXPECT(!codec.decode(name, codec.encode(name, ObjectKind::chunk, other, Id(), salt)).ok());
 }
 
 TEST_CASE("summaries and pages of backups in the first format stay readable") {
