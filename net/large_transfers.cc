@@ -11,17 +11,19 @@ namespace {
 
 // A buffer for small frames is never larger.
 constexpr std::size_t kSmallTransferMax = kReceiveBuffer;
-// The loop reads this much itself. If less than half of it has arrived, the link is too slow to need another thread.
-constexpr std::size_t kFirstRead = 64 * kKiB;
+// A client waits for each switch between threads, which matters only at the end of a body or for a short one.
+constexpr std::uint64_t kSmallBodyMax = 1 * kMiB;
+// The loop reads this much itself. If less has arrived, the link is too slow to need another thread.
+constexpr std::size_t kFirstRead = 32 * kKiB;
 
-// However little of a large frame is left, its checksums are computed on the other thread.
-Task<Result<std::size_t>> read_large(Connection& connection, MutableBytes free_space, FrameParser& parser) {
+// If the space is for a frame, the other thread also computes its checksums, however little of it is left.
+Task<Result<std::size_t>> read_large(Connection& connection, MutableBytes free_space, FrameParser* parser) {
   const MutableBytes beginning = free_space.first(std::min(kFirstRead, free_space.size()));
   CO_ASSIGN_OR_RETURN(const std::size_t first, co_await connection.read_some(beginning));
-  if (first < std::min(kFirstRead / 2, free_space.size())) co_return first;
-  auto read_rest = [&connection, &parser, rest = free_space.subspan(first)] {
+  if (first < beginning.size()) co_return first;
+  auto read_rest = [&connection, parser, rest = free_space.subspan(first)] {
     const std::size_t size = rest.empty() ? 0 : connection.read_now(rest);
-    if (size == rest.size()) parser.checksum_payload();
+    if (parser && size == rest.size()) parser->checksum_payload();
     return size;
   };
   co_return first + co_await connection.transfer_threads()->run(read_rest);
@@ -54,8 +56,14 @@ bool is_large_transfer(const Connection& connection, std::size_t bytes) {
 
 Task<Result<std::size_t>> read_into(Connection& connection, MutableBytes free_space, FrameParser& parser) {
   const std::size_t frame_bytes = std::max(free_space.size(), parser.under_way());
-  if (is_large_transfer(connection, frame_bytes)) return read_large(connection, free_space, parser);
+  if (is_large_transfer(connection, frame_bytes)) return read_large(connection, free_space, &parser);
   return connection.read_some(free_space);
+}
+
+Task<Result<std::size_t>> read_body_part(Connection& connection, MutableBytes into, std::uint64_t body_left) {
+  const bool is_large = body_left > kSmallBodyMax && into.size() >= kSmallTransferMax / 2;
+  if (is_large && connection.transfer_threads()) return read_large(connection, into, nullptr);
+  return connection.read_some(into);
 }
 
 Task<Status> write_batch(Connection& connection, SendQueue::Batch& batch) {

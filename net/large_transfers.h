@@ -1,5 +1,5 @@
-// Copying, encrypting and checksumming large frames would be most of the work of a loop. These functions leave that to
-// the transfer threads of a connection. Only the loop waits for the peer, so a slow one occupies no thread.
+// Copying, encrypting and checksumming large messages would be most of the work of a loop. These functions leave that
+// to the transfer threads of a connection. Only the loop waits for the peer, so a slow one occupies no thread.
 #pragma once
 
 #include "base/network.h"
@@ -13,6 +13,9 @@ bool is_large_transfer(const Connection& connection, std::size_t bytes);
 
 // Like Connection::read_some(), for the free space of the parser.
 Task<Result<std::size_t>> read_into(Connection& connection, MutableBytes free_space, FrameParser& parser);
+
+// Like Connection::read_some(), for a part of an HTTP body of which so many bytes are still expected.
+Task<Result<std::size_t>> read_body_part(Connection& connection, MutableBytes into, std::uint64_t body_left);
 
 // Like Connection::write(). Afterwards, the pieces of the batch are unspecified.
 Task<Status> write_batch(Connection& connection, SendQueue::Batch& batch);

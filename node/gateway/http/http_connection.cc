@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "net/large_transfers.h"
 #include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
@@ -82,7 +83,7 @@ void HttpConnection::check_limit() {
 Task<Result<std::size_t>> HttpConnection::read_some(MutableBytes into, Pace& pace) {
   const Instant begun = env_.now();
   limit(pace.timeout);
-  auto count = co_await stream_->read_some(into);
+  auto count = co_await net::read_body_part(*stream_, into, body_left_);
   lift_limit();
   if (count.ok()) pace.record(*count, env_.now() - begun);
   co_return count;

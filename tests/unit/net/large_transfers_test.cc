@@ -159,6 +159,25 @@ Task<void> receive_late_end(Env& env) {
   EXPECT(sent.ok());
 }
 
+template <std::size_t kBodySize>
+Task<void> receive_body(Env& env) {
+  SocketEnds sockets = co_await connect_sockets(env, false);
+  CountedEnd end(std::move(sockets[1]));
+  const ByteVector sent = test::random_bytes(kBodySize, 1);
+  const std::array<ByteView, 1> pieces = {sent};
+  Status written;
+  TaskGroup group(env.loop());
+  group.spawn(keep_status(sockets[0]->write(pieces), written));
+  ByteVector body(kBodySize);
+  for (MutableBytes rest = body; !rest.empty();) {
+    const auto size = co_await read_body_part(end, rest.first(std::min(rest.size(), 256 * kKiB)), rest.size());
+    rest = rest.subspan(size.value());
+  }
+  co_await group.join();
+  EXPECT((written.ok() && body == sent));
+  EXPECT_EQ(end.read_apart > 0, kBodySize > kMiB);
+}
+
 template <bool kEncrypted>
 Task<void> close_during_transfers(Env& env) {
   const std::vector<Buffer> payloads = mixed_payloads();
@@ -185,6 +204,11 @@ TEST_CASE("other threads move large frames, in both directions at once") {
 }
 
 TEST_CASE("the loop does not checksum a large frame whose end it has read") { in_real_world(receive_late_end); }
+
+TEST_CASE("other threads read a large HTTP body, but not a small one") {
+  in_real_world(receive_body<16 * kMiB>);
+  in_real_world(receive_body<kMiB>);
+}
 
 TEST_CASE("closing a connection ends the transfers of both ends, also those on other threads") {
   in_real_world(close_during_transfers<false>);
