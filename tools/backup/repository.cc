@@ -36,15 +36,19 @@ Result<std::unique_ptr<Repository>> Repository::open(std::unique_ptr<Storage> st
                                                      const std::optional<std::string>& passphrase, Random& random) {
   RETURN_IF_ERROR(storage->open(use, [&] { return new_settings(passphrase, random); }));
   std::unique_ptr<Repository> made(new Repository(std::move(storage)));
-  RETURN_IF_ERROR(made->unlock(passphrase));
+  RETURN_IF_ERROR(made->read_settings(use, passphrase));
   if (use != Use::read) RETURN_IF_ERROR(made->storage_->make_directories());
   return made;
 }
 
-Status Repository::unlock(const std::optional<std::string>& passphrase) {
+Status Repository::read_settings(Use use, const std::optional<std::string>& passphrase) {
   ASSIGN_OR_RETURN(const ByteVector file, storage_->read(kSettingsName, kSettingsBytesMax));
   auto settings = decode_settings(file);
   if (!settings.ok()) return remote::about(directory(), settings.error());
+  // Earlier programs would accept the directory, and remove the new objects as damaged.
+  if (use == Use::add && file != encode_settings(*settings))
+    return Error(Code::unsupported_version,
+                 "the backups in " + directory() + " have an earlier format; new ones need a directory of their own");
   encrypted_ = settings->key.has_value();
   if (encrypted_ && !passphrase)
     return Error(Code::permission_denied, "the backups in " + directory() + " are encrypted (use --passphrase-file)");

@@ -59,7 +59,7 @@ class Repository {
 
  private:
   explicit Repository(std::unique_ptr<Storage> storage) : storage_(std::move(storage)) {}
-  Status unlock(const std::optional<std::string>& passphrase);
+  Status read_settings(Use use, const std::optional<std::string>& passphrase);
   Result<Object> read_file(const std::string& from, const Id& name, std::size_t content_max) const;
 
   const std::unique_ptr<Storage> storage_;

@@ -1,4 +1,5 @@
 #include <filesystem>
+#include <fstream>
 
 #include "base/hash.h"
 #include "base/real/os_random.h"
@@ -224,6 +225,20 @@ TEST_CASE("the time of a backup to restore includes the whole day, minute or sec
   EXPECT_EQ(*parse_time_limit("1970-01-01 00:00:02"), 3'000'000'000 - 1);
   for (const char* wrong : {"", "2026-02-30", "2026-12-22 25:00", "9999-01-01", "1969-01-01", "22.12.2026"})
     EXPECT(parse_time_limit(wrong).is(Code::invalid_argument));
+}
+
+TEST_CASE("a directory of the first format can be read and pruned, but takes no further backups") {
+  TestDirectory directory("/tmp");
+  OsRandom random;
+  auto open = [&](Repository::Use use) {
+    return Repository::open(local_storage(directory / "backup"), use, std::nullopt, random);
+  };
+  REQUIRE(open(Repository::Use::add).ok());
+  EXPECT(open(Repository::Use::add).ok());
+  std::ofstream(directory / "backup/format") << as_text(golden_bytes(kFirstSettings));
+  EXPECT(open(Repository::Use::add).is(Code::unsupported_version));
+  EXPECT(open(Repository::Use::read).ok());
+  EXPECT(open(Repository::Use::remove).ok());
 }
 
 TEST_CASE("pruning backups in many passes removes exactly what is not needed") {
