@@ -1,7 +1,10 @@
 #include <set>
+#include <sstream>
 
+#include "base/hash.h"
 #include "node/managers/ledger/ledger_backlog.h"
 #include "node/managers/ledger/ledger_round.h"
+#include "node/model/ledger/content_digest.h"
 #include "node/model/ledger/outbox.h"
 #include "node/model/ledger/signed_checkpoint.h"
 #include "node/server/access/access_registry.h"
@@ -209,6 +212,24 @@ TEST_CASE("a proof of the ledger holds for its entry and its index only") {
       EXPECT(proves_inclusion(prover.proof(), leaf(index), index, size, trees[size].root()));
       EXPECT(!proves_inclusion(prover.proof(), leaf(index + 1), index, size, trees[size].root()));
       EXPECT(!proves_inclusion(prover.proof(), leaf(index), index + 1, size, trees[size].root()));
+    }
+  }
+}
+
+TEST_CASE("the ledger recognizes a file by the ids of its chunks, also by those of a backup of format 1") {
+  const std::string large(700'000, 'a'), small(100, 'b'), file = large + std::string(5, '\0') + small;
+  for (auto id_of : {content_hash, sha256}) {
+    Sha256 ids;
+    for (Id id : {id_of(as_bytes(large)), Id(), id_of(as_bytes(small))}) {
+      std::ranges::fill(std::span(id.bytes).subspan(20, 8), 0);
+      ids.update(id.bytes);
+    }
+    const std::string digest = content_digest(file.size(), ids.finish().bytes) + ":700000,z5,100";
+    std::istringstream intact(file);
+    EXPECT(has_content(intact, file.size(), digest));
+    for (std::size_t at : {std::size_t(0), large.size() - 1, large.size(), file.size() - 1}) {
+      std::istringstream changed(std::string(file).replace(at, 1, "x"));
+      EXPECT(!has_content(changed, file.size(), digest));
     }
   }
 }
