@@ -94,7 +94,7 @@ struct BareSha256 {
 
 Result<Row> identity(const Options& options, const std::string& name) {
   ByteVector bytes = random_content(kChunk);
-  auto ours = [&bytes] { keep(sha256(bytes)); };
+  auto ours = [&bytes] { keep(content_hash(bytes)); };
   auto bare = [&bytes, sha = BareSha256()]() mutable { sha(bytes); };
   return compare_steps(options, name, ours, bare);
 }
@@ -275,7 +275,7 @@ Status bench_chunker(const Options& options, Report& report) {
   content.cut = CutPolicy::content(1 * kMiB);
   using Case = std::pair<const char*, std::function<Result<Row>(const Options&, const std::string&)>>;
   const std::vector<Case> cases = {
-      {"identity: SHA-256, compared with OpenSSL", identity},
+      {"identity, compared with SHA-256 of OpenSSL", identity},
       {"split by content, 1 MiB on average", cutting},
       {"compress text, compared with LZ4", compressing_text},
       {"skip compression of random data", declining_random},
