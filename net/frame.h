@@ -14,9 +14,10 @@
 namespace vnetfs::net {
 
 inline constexpr std::uint32_t kFrameMagic = 0x464e5856;  // "VXNF" on the wire
-// The protocol version of this program, and the oldest version that it supports.
-inline constexpr std::uint8_t kVersion = 1;
-inline constexpr std::uint8_t kVersionOldest = kVersion > 1 ? kVersion - 1 : 1;
+// The protocol version of this program, and the oldest version that it supports. Programs with version 1 give large
+// chunks other ids, so nodes would take what they store for damaged.
+inline constexpr std::uint8_t kVersion = 2;
+inline constexpr std::uint8_t kVersionOldest = 2;
 
 enum class Kind : std::uint8_t {
   request = 1,

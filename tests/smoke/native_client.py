@@ -12,6 +12,7 @@ import struct
 
 from cluster import WAIT_SECONDS, until
 
+VERSION = 2
 REQUEST, RESPONSE, ERROR, CANCEL, PING, PONG, GOODBYE = range(1, 8)
 # From base/error.h.
 OK, PERMISSION_DENIED, EXPIRED, NOT_FOUND = 0, 16, 17, 18
@@ -83,7 +84,7 @@ class NativeClient:
         text = key.strip().removeprefix("vxkey1").upper()
         secret = base64.b32decode(text + "=" * (-len(text) % 8))[32:64]
         key_id = hmac.digest(secret, b"vortex access key id", "sha256")[:16].hex()
-        hello = self.send_hello(1, struct.pack("<HH32xBB", 1, 1, 1, 0) + sized(key_id) + bytes(32 + 8 + 4 + 2) +
+        hello = self.send_hello(1, struct.pack("<HH32xBB", VERSION, VERSION, 1, 0) + sized(key_id) + bytes(32 + 8 + 4 + 2) +
                                 os.urandom(32) + sized(b""))
         transcript = b"vortex handshake 1" + bytes(33) + hello + self.read_hello(2)
         statement = b"vortex handshake proof of the initiator" + hashlib.sha256(transcript).digest()
@@ -114,8 +115,8 @@ class NativeClient:
 
     @staticmethod
     def frame(kind, request, method=0, body=b"", payload=b"", deadline_ms=0):
-        header = b"VXNF" + struct.pack("<BBHH2xIQIIQQ", 1, kind, method, bool(payload), deadline_ms, request, len(body),
-                                       len(payload), checksum(body), payload_checksum(payload))
+        header = b"VXNF" + struct.pack("<BBHH2xIQIIQQ", VERSION, kind, method, bool(payload), deadline_ms, request,
+                                       len(body), len(payload), checksum(body), payload_checksum(payload))
         return header + struct.pack("<Q", checksum(header)) + body + payload
 
     def receive(self):

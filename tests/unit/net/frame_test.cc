@@ -89,7 +89,7 @@ TEST_CASE("a frame has exactly the specified bytes") {
   // clang-format off
   const std::string expected =
       "56584e46"          // magic
-      "01" "01"           // version, kind
+      "02" "01"           // version, kind
       "0200"              // method
       "0100" "0000"       // flags, reserved
       "dc050000"          // deadline
@@ -98,7 +98,7 @@ TEST_CASE("a frame has exactly the specified bytes") {
       "04000000"          // length of the payload
       "bc192cfbb9c96ef5"  // sum of the body
       "a172334d56428bcd"  // sum of the payload
-      "202d927e64bce060"  // sum of the header
+      "6d8bf895a863dc3b"  // sum of the header
       "04000000" "6d6f6f6e"
       "64757374";
   // clang-format on

@@ -190,7 +190,10 @@ TEST_CASE("joining and misconfigured nodes learn why they are refused, as far as
           "permission_denied", "this node was evicted from the cluster"),
       both(
           "too new", [](Rig& rig) { rig.caller.local.version_min = rig.caller.local.version_max = 9; },
-          "unsupported_version", "this node supports versions 1 to 1 of the protocol"),
+          "unsupported_version", "this node supports versions 2 to 2 of the protocol"),
+      both(
+          "too old", [](Rig& rig) { rig.caller.local.version_min = rig.caller.local.version_max = 1; },
+          "unsupported_version", "this node supports versions 2 to 2 of the protocol"),
       both(
           "not a member yet", [](Rig& rig) { rig.node.credentials = MemoryCredentials(); }, "busy",
           "this node has not joined a cluster yet"),
